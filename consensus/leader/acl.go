@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -11,7 +10,6 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -23,6 +21,10 @@ type tokenClock struct {
 	now      CommonTime
 	initial  func() string
 	log      *slog.Logger
+
+	// made is the secret of the last pass that succeeded. Each term makes a secret's token only once, so that an operator
+	// can delete it.
+	made string
 }
 
 // minPassInterval is the minimum time between two passes, so that many expirations share one log entry.
@@ -30,69 +32,67 @@ const minPassInterval = 50 * time.Millisecond
 
 // run works for one term, until ctx ends.
 func (c *tokenClock) run(ctx context.Context) {
-	made := "" // once per term and secret, so that an operator can delete the token
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		changed, lineage := snap.ACLChanged(), snap.LineageChanged()
-		next := time.Now().Add(idleInterval) // a reload may change the secret
-		if snap.Require(command.ACLs) == nil {
-			secret := c.initial()
-			err := c.maintain(ctx, snap.ACL(), secret, secret != made)
-			if ctx.Err() != nil {
-				return
-			}
-			if delay, failed := retry.record(err, c.log, "cannot maintain the ACL tokens, trying again"); failed {
-				next = time.Now().Add(delay)
-			} else {
-				made = secret
-			}
-			if at, ok := c.snapshot().ACL().NextExpiry(); ok && err == nil {
-				next = time.Now().Add(c.now.until(at))
-			}
-		}
-		if wait.Sleep(ctx, minPassInterval) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		case <-lineage:
-		case <-time.After(time.Until(next)):
-		}
-	}
+	runner{log: c.log, failure: "cannot maintain the ACL tokens, trying again"}.run(ctx, c.pass)
 }
 
-// maintain creates the initial token if it is missing, and deletes one batch of expired tokens.
-func (c *tokenClock) maintain(ctx context.Context, t acl.Tables, secret string, initial bool) error {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
+func (c *tokenClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	out := outcome{
+		next:    time.Now().Add(idleInterval),
+		changes: []<-chan struct{}{snap.ACLChanged(), snap.LineageChanged()},
+		gap:     minPassInterval,
+	}
+	if snap.Require(command.ACLs) != nil {
+		return out
+	}
 
-	now, agreed := c.now.read()
-	if initial && secret != "" && !t.HasSecret(secret) {
-		token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now.UTC()})
-		if _, err := c.applier.Apply(ctx, &command.ChangeACL{Change: token}); err != nil {
-			return fmt.Errorf("make the initial management token: %w", err)
+	secret := c.initial()
+	clock := c.now.read()
+	deletions, pause := dueTokens(snap.ACL(), clock)
+	out.next = time.Now().Add(pause)
+
+	if secret != "" && secret != c.made && !snap.ACL().HasSecret(secret) {
+		out.err = c.makeInitial(ctx, secret, clock.now)
+		if out.err != nil {
+			return out
 		}
-		c.log.Info("made the management token of acl.tokens.initial_management", "accessor", token.SetToken.AccessorID)
-	}
-	if !agreed {
-		return nil
 	}
 
-	var over command.Batch
-	for _, accessor := range t.Expired(now, maxBatch) {
-		over.Commands = append(over.Commands, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}})
+	if err := applyAll(ctx, c.applier, deletions); err != nil {
+		out.err = fmt.Errorf("delete expired tokens: %w", err)
+		return out
 	}
-	if len(over.Commands) == 0 {
-		return nil
+
+	c.made = secret
+	return out
+}
+
+// dueTokens returns the commands that delete one batch of expired tokens, and how long to wait if nothing changes. That is
+// never longer than idleInterval, because a reload may change the initial secret.
+func dueTokens(tokens acl.Tables, clock clockReading) (deletions []command.Command, pause time.Duration) {
+	first, expires := tokens.NextExpiry()
+	if !expires {
+		return nil, idleInterval
 	}
-	res, err := c.applier.Apply(ctx, &over)
-	for _, out := range res.Batch {
-		err = errors.Join(err, out.Err)
+
+	pause = clock.until(first)
+	if !clock.agreed {
+		return nil, pause
 	}
-	if err != nil {
-		return fmt.Errorf("delete expired tokens: %w", err)
+
+	for _, accessor := range tokens.Expired(clock.now, maxBatch) {
+		deletions = append(deletions, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}})
 	}
+	return deletions, max(pause, 0)
+}
+
+// makeInitial creates the initial management token.
+func (c *tokenClock) makeInitial(ctx context.Context, secret string, now time.Time) error {
+	token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now.UTC()})
+	if _, err := applyOne(ctx, c.applier, &command.ChangeACL{Change: token}); err != nil {
+		return fmt.Errorf("make the initial management token: %w", err)
+	}
+
+	c.log.Info("made the management token of acl.tokens.initial_management", "accessor", token.SetToken.AccessorID)
 	return nil
 }

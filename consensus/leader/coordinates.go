@@ -39,15 +39,21 @@ type coordinateSync struct {
 
 // run works at intervals for one term, until ctx ends.
 func (s *coordinateSync) run(ctx context.Context) {
-	failing := false
-	for wait.Sleep(ctx, coordinateInterval+rand.N(coordinateJitter)) == nil {
-		err := s.commit(ctx, s.moved(s.snapshot(), s.coordinates()))
-		if err != nil && ctx.Err() == nil && !failing {
-			s.log.Warn("cannot update the coordinates of members, trying again", "error", err)
-		}
-		failing = err != nil
+	if wait.Sleep(ctx, coordinatePause()) != nil {
+		return
 	}
+
+	runner{log: s.log, failure: "cannot update the coordinates of members, trying again", noBackoff: true}.run(ctx, s.pass)
 }
+
+func (s *coordinateSync) pass(ctx context.Context) outcome {
+	moved := s.moved(s.snapshot(), s.coordinates())
+
+	err := s.commit(ctx, moved)
+	return outcome{err: err, next: time.Now().Add(coordinatePause())}
+}
+
+func coordinatePause() time.Duration { return coordinateInterval + rand.N(coordinateJitter) }
 
 // moved returns the nodes whose coordinate in the catalog is outdated, up to maxCoordinates.
 func (s *coordinateSync) moved(snap *state.Snapshot, now map[string]gossip.Coordinate) []catalog.NodeCoordinate {

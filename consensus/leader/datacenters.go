@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -42,6 +43,9 @@ type datacenterSync struct {
 	log      *slog.Logger
 
 	lineages lineages
+	// poll stores the greetings of its last round, and then signals polled.
+	greetings atomic.Pointer[map[string]Greeting]
+	polled    chan struct{}
 }
 
 const (
@@ -55,50 +59,51 @@ const (
 
 // run updates the list when members change, and at intervals, until ctx ends.
 func (n *datacenterSync) run(ctx context.Context) {
-	heard := make(chan map[string]Greeting)
+	n.polled = make(chan struct{})
+
 	var polls sync.WaitGroup
 	defer polls.Wait()
-	polls.Go(func() { n.poll(ctx, heard) })
-	for retry := (retrier{}); ctx.Err() == nil; {
-		members, membersChanged := n.Members()
-		snap := n.snapshot()
-		lineageChanged := snap.LineageChanged()
-		now, queryIndex := snap.Datacenters()
-		pause := datacenterInterval
-		if snap.Require(command.Federation) == nil {
-			err := n.commit(ctx, now, n.desired(now, members, time.Now()))
-			if ctx.Err() != nil {
-				return
-			}
-			if delay, failed := retry.record(err, n.log, "cannot bring the list of datacenters up to date, trying again"); failed {
-				pause, membersChanged, queryIndex.Changed = delay, nil, nil
-			}
-		}
-		if len(n.lineages.pending) > 0 { // a choice is waiting for lineageDebounce
-			pause = min(pause, greetInterval)
-		}
-		if wait.Sleep(ctx, datacenterMinInterval) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-		case <-membersChanged:
-		case <-lineageChanged:
-		case <-queryIndex.Changed:
-		case n.lineages.greetings = <-heard:
-		case <-time.After(pause):
-		}
+	polls.Go(func() { n.poll(ctx) })
+
+	runner{log: n.log, failure: "cannot bring the list of datacenters up to date, trying again"}.run(ctx, n.pass)
+}
+
+func (n *datacenterSync) pass(ctx context.Context) outcome {
+	members, membersChanged := n.Members()
+	snap := n.snapshot()
+	was, index := snap.Datacenters()
+	out := outcome{changes: []<-chan struct{}{snap.LineageChanged(), n.polled}, gap: datacenterMinInterval}
+
+	if greetings := n.greetings.Load(); greetings != nil {
+		n.lineages.greetings = *greetings
 	}
+	if snap.Require(command.Federation) == nil {
+		out.err = n.commit(ctx, was, n.desired(was, members, time.Now()))
+	}
+	if out.err == nil { // a burst of these changes must not cut the backoff short
+		out.changes = append(out.changes, membersChanged, index.Changed)
+	}
+
+	pause := datacenterInterval
+	if len(n.lineages.pending) > 0 { // a choice is waiting for lineageDebounce
+		pause = greetInterval
+	}
+	out.next = time.Now().Add(pause)
+	return out
 }
 
 // poll collects the servers' lineages at intervals. It has its own goroutine, so that silent servers do not delay run.
-func (n *datacenterSync) poll(ctx context.Context, heard chan<- map[string]Greeting) {
+func (n *datacenterSync) poll(ctx context.Context) {
 	for ctx.Err() == nil {
 		members, membersChanged := n.Members()
+		greetings := greetAll(ctx, n.home, members, n.Greet)
+		n.greetings.Store(&greetings)
+
 		select {
-		case heard <- greetAll(ctx, n.home, members, n.Greet):
+		case n.polled <- struct{}{}:
 		case <-ctx.Done():
 		}
+
 		_ = wait.Sleep(ctx, greetInterval) // the loop checks ctx
 		_ = wait.SleepOrWake(ctx, datacenterInterval-greetInterval, membersChanged)
 	}
@@ -112,9 +117,7 @@ func (n *datacenterSync) commit(ctx context.Context, was *catalog.Datacenters, k
 			return nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	res, err := n.applier.Apply(ctx, c) // if it is not OK, an operator changed the list, which triggers the next pass
+	res, err := applyOne(ctx, n.applier, c) // if it is not OK, an operator changed the list, which triggers the next pass
 	if err == nil && res.OK {
 		n.report(was, known)
 	}

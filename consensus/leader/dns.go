@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/catalog/command"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
@@ -21,45 +20,37 @@ type recordClock struct {
 
 // run works for one term, until ctx ends.
 func (c *recordClock) run(ctx context.Context) {
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		queryIndex := snap.RecordsQueryIndex()
-		lineage := snap.LineageChanged()
-		now, agreed := c.now.read()
-		over, at, ok := snap.ExpiredRecords(now)
-		next := time.Now().Add(idleInterval)
-		switch {
-		case over != nil && !agreed:
-			next = time.Now().Add(pendingInterval)
-		case ok:
-			next = time.Now().Add(c.now.until(at))
-		}
-		if over != nil && agreed {
-			err := c.drop(ctx, over)
-			if ctx.Err() != nil {
-				return
-			}
-			if delay, failed := retry.record(err, c.log, "cannot remove outdated DNS records, trying again"); failed {
-				next = time.Now().Add(delay)
-			}
-		}
-		if wait.Sleep(ctx, minPassInterval) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-queryIndex.Changed:
-		case <-lineage:
-		case <-time.After(time.Until(next)):
-		}
+	runner{log: c.log, failure: "cannot remove outdated DNS records, trying again"}.run(ctx, c.pass)
+}
+
+func (c *recordClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	changes := []<-chan struct{}{snap.RecordsQueryIndex().Changed, snap.LineageChanged()}
+	drop, pause := dueRecords(snap, c.now.read())
+
+	out := outcome{next: time.Now().Add(pause), changes: changes, gap: minPassInterval}
+	if drop != nil {
+		out.err = c.drop(ctx, drop)
 	}
+	return out
+}
+
+// dueRecords returns the command that removes one batch of outdated records, or nil. It also returns how long to wait if
+// nothing changes.
+func dueRecords(snap *state.Snapshot, clock clockReading) (drop *command.DropRecords, pause time.Duration) {
+	drop, nextEnd, more := snap.ExpiredRecords(clock.now)
+
+	switch {
+	case drop != nil && !clock.agreed:
+		return nil, pendingInterval
+	case more:
+		return drop, clock.until(nextEnd)
+	}
+	return drop, idleInterval
 }
 
 func (c *recordClock) drop(ctx context.Context, over *command.DropRecords) error {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	_, err := c.applier.Apply(ctx, over)
+	_, err := applyOne(ctx, c.applier, over)
 	if err == nil {
 		c.log.Debug("removed DNS records that were not written again in time", "records", len(over.Records))
 	}
@@ -76,38 +67,38 @@ type zoneKeyClock struct {
 
 // run works for one term, until ctx ends.
 func (c *zoneKeyClock) run(ctx context.Context) {
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		set, queryIndex := snap.ZoneKeys()
-		now, agreed := c.now.read()
-		pause := time.Hour
-		if set != nil {
-			if at := set.DueFirst(); !at.IsZero() {
-				pause = c.now.until(at)
-			}
-			if moved := set.Next(now); moved != set && !agreed {
-				pause = pendingInterval // until a majority of servers agrees with this clock
-			} else if moved != set {
-				err := c.move(ctx, set, moved)
-				if ctx.Err() != nil {
-					return
-				}
-				delay, _ := retry.record(err, c.log, "cannot continue the rollover of the DNSSEC keys, trying again")
-				pause = max(delay, minRetryDelay)
-			}
-		}
-		if wait.SleepOrWake(ctx, pause, queryIndex.Changed) != nil {
-			return
-		}
-	}
+	runner{log: c.log, failure: "cannot continue the rollover of the DNSSEC keys, trying again"}.run(ctx, c.pass)
 }
 
-func (c *zoneKeyClock) move(ctx context.Context, from, to *zonekeys.Set) error {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	res, err := c.applier.Apply(ctx, &command.SetZoneKeys{Keys: to, Index: from.ModifyIndex})
+func (c *zoneKeyClock) pass(ctx context.Context) outcome {
+	set, index := c.snapshot().ZoneKeys()
+	step, pause := dueZoneKeys(set, c.now.read())
+
+	out := outcome{next: time.Now().Add(pause), changes: []<-chan struct{}{index.Changed}}
+	if step != nil {
+		out.err = c.move(ctx, step)
+	}
+	return out
+}
+
+// dueZoneKeys returns the command for the next step of a rollover, or nil. It also returns how long to wait if nothing
+// changes. set is nil if the zone has no keys.
+func dueZoneKeys(set *zonekeys.Set, clock clockReading) (step *command.SetZoneKeys, pause time.Duration) {
+	if set == nil || set.DueFirst().IsZero() {
+		return nil, time.Hour
+	}
+
+	moved := set.Next(clock.now)
+	if moved == set || !clock.agreed {
+		return nil, clock.until(set.DueFirst())
+	}
+	return &command.SetZoneKeys{Keys: moved, Index: set.ModifyIndex}, minRetryDelay
+}
+
+func (c *zoneKeyClock) move(ctx context.Context, step *command.SetZoneKeys) error {
+	res, err := applyOne(ctx, c.applier, step)
 	if err == nil && res.OK {
-		c.log.Info("DNSSEC rollover continues", "keys", to.String())
+		c.log.Info("DNSSEC rollover continues", "keys", step.Keys.String())
 	}
 	return err
 }

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -21,6 +19,8 @@ type guardClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
+
+	timers map[transitionID]transitionTimer
 }
 
 // guardMinInterval is the minimum time between two passes, so that many steps share one log entry.
@@ -32,25 +32,16 @@ const heldRecheck = time.Second
 
 // run works for one term, until ctx ends.
 func (c *guardClock) run(ctx context.Context) {
-	due := map[transitionID]transitionTimer{}
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		_, changed := snap.Transitions()
-		todo, next := dueTransitions(snap, due, time.Now())
-		err := c.apply(ctx, todo)
-		if ctx.Err() != nil {
-			return
-		}
-		if delay, failed := retry.record(err, c.log, "cannot update the guards of services, trying again"); failed {
-			next = time.Now().Add(delay)
-		}
-		if wait.Sleep(ctx, guardMinInterval) != nil {
-			return
-		}
-		if wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
-			return
-		}
-	}
+	runner{log: c.log, failure: "cannot update the guards of services, trying again"}.run(ctx, c.pass)
+}
+
+func (c *guardClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	_, changed := snap.Transitions()
+	steps, next := c.due(snap, time.Now())
+
+	err := c.apply(ctx, steps)
+	return outcome{err: err, next: next, changes: []<-chan struct{}{changed}, gap: guardMinInterval}
 }
 
 // transitionID identifies an instance whose health changed.
@@ -63,37 +54,39 @@ type transitionTimer struct {
 	at    time.Time
 }
 
-// dueTransitions starts and stops timers to match the state. It returns the steps that are due, and when to check again
-// if nothing changes.
-func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, now time.Time) (todo []command.TransitionRef, next time.Time) {
+// due starts and stops timers to match the state. It returns the steps that are due, and when to check again if nothing
+// changes.
+func (c *guardClock) due(snap *state.Snapshot, now time.Time) (steps []command.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
 	transitions, _ := snap.Transitions()
-	seen := make(map[transitionID]bool, len(transitions))
+	running := make(map[transitionID]transitionTimer, len(transitions))
+
 	for _, r := range transitions {
-		id := transitionID{r.Node, r.ID}
 		i := snap.Instance(r.Node, r.ID)
 		if i == nil || i.Guard == nil { // cannot happen
 			continue
 		}
-		if r.Failed && snap.FailurePinned(r) {
-			delete(due, id) // the timer starts when the hold ends
+		if r.Failed && snap.FailurePinned(r) { // its timer starts when the guard no longer keeps the instance
 			next = earlier(next, now.Add(heldRecheck))
 			continue
 		}
-		seen[id] = true
-		d, known := due[id]
-		if !known || d.index != r.Index || d.step != r.Step {
-			d = transitionTimer{r.Index, r.Step, now.Add(stepDuration(r, i.Guard))}
-			due[id] = d
+
+		id := transitionID{r.Node, r.ID}
+		timer, known := c.timers[id]
+		if !known || timer.index != r.Index || timer.step != r.Step {
+			timer = transitionTimer{r.Index, r.Step, now.Add(stepDuration(r, i.Guard))}
 		}
-		if now.Before(d.at) {
-			next = earlier(next, d.at)
+		running[id] = timer
+
+		if now.Before(timer.at) {
+			next = earlier(next, timer.at)
 			continue
 		}
-		todo = append(todo, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
+		steps = append(steps, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
 	}
-	maps.DeleteFunc(due, func(id transitionID, _ transitionTimer) bool { return !seen[id] })
-	return todo, next
+
+	c.timers = running
+	return steps, next
 }
 
 // stepDuration is how long a failure is remembered, or a slow start stays at one step.

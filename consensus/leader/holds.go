@@ -3,10 +3,10 @@ package leader
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -20,34 +20,36 @@ type holdClock struct {
 
 // run works for one term, until ctx ends.
 func (c *holdClock) run(ctx context.Context) {
-	for retry := (retrier{}); ; {
-		holds, index := c.snapshot().Holds()
-		var first *catalog.Hold
-		for _, h := range holds {
-			if !h.Until.IsZero() && (first == nil || h.Until.Before(first.Until)) {
-				first = h
-			}
-		}
-		pause := idleInterval
-		if first != nil {
-			pause = c.now.until(first.Until)
-		}
-		if pause <= 0 {
-			err := c.lift(ctx, first)
-			if ctx.Err() != nil {
-				return
-			}
-			pause, _ = retry.record(err, c.log, "cannot lift an expired hold, trying again")
-		}
-		if wait.SleepOrWake(ctx, max(pause, minPassInterval), index.Changed) != nil {
-			return
-		}
-	}
+	runner{log: c.log, failure: "cannot lift an expired hold, trying again"}.run(ctx, c.pass)
 }
 
-func (c *holdClock) lift(ctx context.Context, h *catalog.Hold) error {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	_, err := c.applier.Apply(ctx, &command.LiftHold{Selection: h.Selection, Expired: h.ModifyIndex})
-	return err
+func (c *holdClock) pass(ctx context.Context) outcome {
+	holds, index := c.snapshot().Holds()
+	lift, pause := dueHold(holds, c.now.read())
+
+	out := outcome{next: time.Now().Add(max(pause, minPassInterval)), changes: []<-chan struct{}{index.Changed}}
+	if lift != nil {
+		_, out.err = applyOne(ctx, c.applier, lift)
+	}
+	return out
+}
+
+// dueHold returns the command that lifts the hold which has ended first, or nil. It also returns how long to wait if
+// nothing changes.
+func dueHold(holds []*catalog.Hold, clock clockReading) (lift *command.LiftHold, pause time.Duration) {
+	var first *catalog.Hold
+	for _, h := range holds {
+		if !h.Until.IsZero() && (first == nil || h.Until.Before(first.Until)) {
+			first = h
+		}
+	}
+	if first == nil {
+		return nil, idleInterval
+	}
+
+	pause = clock.until(first.Until)
+	if pause > 0 {
+		return nil, pause
+	}
+	return &command.LiftHold{Selection: first.Selection, Expired: first.ModifyIndex}, 0
 }

@@ -14,7 +14,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/longlock"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -207,49 +206,44 @@ func passGap(members int) time.Duration { return time.Duration(members/100) * 2 
 // reconcileLoop reconciles immediately, whenever the members, the verdicts, the nodes or the servers' service change, and at
 // intervals.
 func (d *Leader) reconcileLoop(ctx context.Context) {
-	d.missing, d.locks = map[string]time.Time{}, lockWatch{}
-	for retry := (retrier{}); ; {
-		d.busy.Lock()
-		revoked := d.cfg.Snapshot().TrustChanged() // a revoked host counts as having left
-		members, membersChanged := d.cfg.Cluster.AdmittedMembers()
-		snap := d.cfg.Snapshot()
-		_, nodes := snap.Nodes()
-		servers := snap.ServiceIndex(catalog.ServersService)
-		verdicts, verdictsChanged := d.monitor.Verdicts()
-		lostLock, locksChanged := d.locks.update(snap, verdicts)
-		s := d.observe(members, snap, time.Now())
-		s.verdicts, s.lostLock = verdicts, lostLock
-		todo := s.decide()
-		pause := idleInterval
-		if todo.wait || locksChanged != nil { // a lock can be released or deleted while its session stays
-			pause = pendingInterval
-		}
-		err := d.execute(ctx, todo)
-		d.busy.Unlock()
-		if ctx.Err() != nil {
-			return
-		}
-		if delay, failed := retry.record(err, d.cfg.Logger, "cannot update the list of servers and nodes, trying again"); failed {
-			// A dead node does not wait for the backoff of an unrelated step.
-			pause, membersChanged, nodes.Changed, servers.Changed = delay-minRetryDelay, nil, nil, nil
-			if wait.Sleep(ctx, minRetryDelay) != nil {
-				return
-			}
-		}
-		if wait.Sleep(ctx, passGap(len(members))) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-membersChanged:
-		case <-revoked:
-		case <-verdictsChanged:
-		case <-locksChanged:
-		case <-nodes.Changed:
-		case <-servers.Changed:
-		case <-time.After(pause):
-		}
+	d.missing = map[string]time.Time{}
+	d.locks = lockWatch{}
+
+	runner{log: d.cfg.Logger, failure: "cannot update the list of servers and nodes, trying again"}.run(ctx, d.reconcilePass)
+}
+
+func (d *Leader) reconcilePass(ctx context.Context) outcome {
+	d.busy.Lock()
+	defer d.busy.Unlock()
+
+	revoked := d.cfg.Snapshot().TrustChanged() // a revoked host counts as having left
+	members, membersChanged := d.cfg.Cluster.AdmittedMembers()
+	snap := d.cfg.Snapshot()
+	_, nodes := snap.Nodes()
+	servers := snap.ServiceIndex(catalog.ServersService)
+	verdicts, verdictsChanged := d.monitor.Verdicts()
+	lostLock, locksChanged := d.locks.update(snap, verdicts)
+
+	s := d.observe(members, snap, time.Now())
+	s.verdicts = verdicts
+	s.lostLock = lostLock
+	todo := s.decide()
+	err := d.execute(ctx, todo)
+
+	// Only these changes cut a backoff short: a dead node must not wait because an unrelated step keeps failing.
+	urgent := []<-chan struct{}{revoked, verdictsChanged, locksChanged}
+	if err != nil {
+		return outcome{err: err, changes: urgent, gap: minRetryDelay + passGap(len(members))}
+	}
+
+	pause := idleInterval
+	if todo.wait || locksChanged != nil { // a lock can be released or deleted while its session stays
+		pause = pendingInterval
+	}
+	return outcome{
+		next:    time.Now().Add(pause),
+		changes: append(urgent, membersChanged, nodes.Changed, servers.Changed),
+		gap:     passGap(len(members)),
 	}
 }
 

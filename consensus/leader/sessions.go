@@ -3,9 +3,7 @@ package leader
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,7 +12,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -52,24 +49,17 @@ const sessionMinInterval = 50 * time.Millisecond
 func (c *SessionClock) run(ctx context.Context) {
 	c.begin()
 	defer c.end()
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		_, sessions := snap.Sessions()
-		commands, next := c.due(snap, time.Now())
-		err := applyAll(ctx, c.applier, commands)
-		if ctx.Err() != nil {
-			return
-		}
-		if delay, failed := retry.record(err, c.log, "cannot end sessions that were not renewed, trying again"); failed {
-			next = time.Now().Add(delay)
-		}
-		if wait.Sleep(ctx, sessionMinInterval) != nil {
-			return
-		}
-		if wait.SleepOrWake(ctx, time.Until(next), sessions.Changed) != nil {
-			return
-		}
-	}
+
+	runner{log: c.log, failure: "cannot end sessions that were not renewed, trying again"}.run(ctx, c.pass)
+}
+
+func (c *SessionClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	_, sessions := snap.Sessions()
+	commands, next := c.due(snap, time.Now())
+
+	err := applyAll(ctx, c.applier, commands)
+	return outcome{err: err, next: next, changes: []<-chan struct{}{sessions.Changed}, gap: sessionMinInterval}
 }
 
 func (c *SessionClock) begin() {
@@ -109,23 +99,6 @@ func (c *SessionClock) due(snap *state.Snapshot, now time.Time) (commands []comm
 	}
 	c.sessions = running
 	return commands, next
-}
-
-// applyAll commits commands in batches.
-func applyAll(ctx context.Context, to applier, commands []command.Command) error {
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	var errs []error
-	for part := range slices.Chunk(commands, maxBatch) {
-		res, err := to.Apply(ctx, &command.Batch{Commands: part})
-		if err != nil {
-			return err
-		}
-		for _, out := range res.Batch {
-			errs = append(errs, out.Err)
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // Renew restarts a session's countdown. It fails if this server does not lead, or the session has expired.
@@ -168,30 +141,17 @@ const graceMinInterval = 200 * time.Millisecond
 
 // run ends sessions during one term, until ctx ends.
 func (c *graceClock) run(ctx context.Context) {
-	c.died = map[string]time.Time{}
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		_, sessions := snap.Sessions()
-		checks := snap.ChecksIndex()
-		over, next := c.due(snap, time.Now())
-		err := applyAll(ctx, c.applier, over)
-		if ctx.Err() != nil {
-			return
-		}
-		if delay, failed := retry.record(err, c.log, "cannot end the sessions of dead nodes, trying again"); failed {
-			next = time.Now().Add(delay)
-		}
-		if wait.Sleep(ctx, graceMinInterval) != nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-sessions.Changed:
-		case <-checks.Changed:
-		case <-time.After(time.Until(next)):
-		}
-	}
+	runner{log: c.log, failure: "cannot end the sessions of dead nodes, trying again"}.run(ctx, c.pass)
+}
+
+func (c *graceClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	_, sessions := snap.Sessions()
+	changes := []<-chan struct{}{sessions.Changed, snap.ChecksIndex().Changed}
+	over, next := c.due(snap, time.Now())
+
+	err := applyAll(ctx, c.applier, over)
+	return outcome{err: err, next: next, changes: changes, gap: graceMinInterval}
 }
 
 // due tracks since when nodes with sessions have been dead. It returns the commands that end sessions after their grace
@@ -239,6 +199,7 @@ type delayClock struct {
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
+	ends    map[string]delayEnd // by key
 	sending sync.WaitGroup
 	failing atomic.Bool // only the first of consecutive failures is logged
 }
@@ -255,53 +216,53 @@ type delayEnd struct {
 // run ends delays during one term, until ctx ends.
 func (c *delayClock) run(ctx context.Context) {
 	defer c.sending.Wait()
-	ends := map[string]delayEnd{} // by key
-	for {
-		began := time.Now()
-		snap := c.snapshot()
-		_, changed := snap.Delays()
-		over, next := dueDelays(snap, ends, began)
-		for part := range slices.Chunk(over, maxBatch) {
-			c.sending.Go(func() { c.end(ctx, part) })
-		}
-		// Thousands of locks may be lost one by one. This pause limits the loop to half a core.
-		if wait.Sleep(ctx, time.Since(began)) != nil {
-			return
-		}
-		if wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
-			return
-		}
-	}
+
+	runner{}.run(ctx, c.pass)
 }
 
-// dueDelays starts timers for new delays and drops those of ended ones. It returns the delays that are over, and when
-// to check again if nothing changes.
-func dueDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (over []command.DelayRef, next time.Time) {
+// pass never fails, because it does not wait for its commits.
+func (c *delayClock) pass(ctx context.Context) outcome {
+	began := time.Now()
+	snap := c.snapshot()
+	_, changed := snap.Delays()
+	over, next := c.due(snap, began)
+
+	for part := range slices.Chunk(over, maxBatch) {
+		c.sending.Go(func() { c.end(ctx, part) })
+	}
+
+	// Thousands of locks may be lost one by one. This gap limits the duty to half a core.
+	return outcome{next: next, changes: []<-chan struct{}{changed}, gap: time.Since(began)}
+}
+
+// due starts timers for new delays and drops those of ended ones. It returns the delays that are over, and when to check
+// again if nothing changes.
+func (c *delayClock) due(snap *state.Snapshot, now time.Time) (over []command.DelayRef, next time.Time) {
 	next = now.Add(time.Hour)
 	delays, _ := snap.Delays()
-	there := make(map[string]bool, len(delays))
+	running := make(map[string]delayEnd, len(delays))
+
 	for _, d := range delays {
-		there[d.Key] = true
-		end, known := ends[d.Key]
+		end, known := c.ends[d.Key]
 		if !known || end.index != d.Index {
 			end = delayEnd{d.Index, now.Add(d.Delay)}
 		}
+
 		if !now.Before(end.due) {
 			over = append(over, command.DelayRef{Key: []byte(d.Key), Index: d.Index})
 			end.due = now.Add(delayRetry)
 		}
-		ends[d.Key] = end
+		running[d.Key] = end
 		next = earlier(next, end.due)
 	}
-	maps.DeleteFunc(ends, func(key string, _ delayEnd) bool { return !there[key] })
+
+	c.ends = running
 	return over, next
 }
 
 // end commits the end of delays.
 func (c *delayClock) end(ctx context.Context, delays []command.DelayRef) {
-	within, cancel := context.WithTimeout(ctx, applyTimeout)
-	defer cancel()
-	_, err := c.applier.Apply(within, &command.EndDelays{Delays: delays})
+	_, err := applyOne(ctx, c.applier, &command.EndDelays{Delays: delays})
 	if failed := err != nil && ctx.Err() == nil; !c.failing.Swap(failed) && failed {
 		c.log.Warn("cannot end lock delays, trying again", "error", err)
 	}

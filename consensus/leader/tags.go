@@ -54,21 +54,18 @@ type tagTimer struct {
 	outage time.Time // when the servers last seemed to be cut off, or zero
 }
 
-// run works for one term, until ctx ends.
+// run works for one term, until ctx ends. A claim that waits gets a pass every contestInterval, also after a failure.
 func (c *tagClock) run(ctx context.Context) {
-	for retry := (retrier{}); ; {
-		snap := c.snapshot()
-		contests, changed := snap.Contests()
-		grants, next := c.due(snap, contests, time.Now())
-		err := applyAll(ctx, c.applier, grants)
-		if ctx.Err() != nil {
-			return
-		}
-		retry.record(err, c.log, "cannot move an exclusive tag, trying again")
-		if wait.Sleep(ctx, graceMinInterval) != nil || wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
-			return
-		}
-	}
+	runner{log: c.log, failure: "cannot move an exclusive tag, trying again", noBackoff: true}.run(ctx, c.pass)
+}
+
+func (c *tagClock) pass(ctx context.Context) outcome {
+	snap := c.snapshot()
+	contests, changed := snap.Contests()
+	grants, next := c.due(snap, contests, time.Now())
+
+	err := applyAll(ctx, c.applier, grants)
+	return outcome{err: err, next: next, changes: []<-chan struct{}{changed}, gap: graceMinInterval}
 }
 
 // due starts and stops timers to match the contests. It returns the grants that are due, and when to check again if
