@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checkedjson"
 	"muster/catalog/pkg/checksum"
 )
 
@@ -64,7 +65,8 @@ func openMeta(dir string, log hclog.Logger) (*metaStore, error) {
 	if err != nil && !unreadable(err) {
 		return nil, err
 	}
-	copied, copyErr := readCopy(filepath.Join(dir, metaCopy))
+	var copied metadata
+	copyErr := checkedjson.Read(filepath.Join(dir, metaCopy), &copied)
 	m := &metaStore{dir: dir, log: log, data: copied}
 	if copyErr == nil && err == nil && checksum.Sum(file) == copied.Sum {
 		return m, m.open()
@@ -160,24 +162,11 @@ func (m *metaStore) writeCopy(write fileWriter) error {
 		return err
 	}
 	m.data.Sum = checksum.Sum(file)
-	data, err := json.Marshal(m.data)
+	data, err := checkedjson.Encode(m.data)
 	if err != nil {
 		return err
 	}
-	return write(filepath.Join(m.dir, metaCopy), checksum.PrependHeader(data))
-}
-
-func readCopy(path string) (metadata, error) {
-	file, err := os.ReadFile(path)
-	if err != nil {
-		return metadata{}, err
-	}
-	data, err := checksum.CutHeader(file)
-	if err != nil {
-		return metadata{}, err
-	}
-	var f metadata
-	return f, json.Unmarshal(data, &f)
+	return write(filepath.Join(m.dir, metaCopy), data)
 }
 
 // Load implements types.MetaStore.

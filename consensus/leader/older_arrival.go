@@ -1,17 +1,15 @@
 package leader
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/checksum"
+	"muster/catalog/pkg/checkedjson"
 	"muster/catalog/pkg/longlock"
 	"muster/consensus"
 	"muster/consensus/rpc"
@@ -45,7 +43,9 @@ func NewArrivalRecorder(self, path string, servers func() []consensus.Server, lo
 	if path == "" {
 		return r
 	}
-	record, err := readArrival(path)
+
+	var record arrivalRecord
+	err := checkedjson.Read(path, &record)
 	switch {
 	case err == nil:
 		r.record = record
@@ -53,19 +53,6 @@ func NewArrivalRecorder(self, path string, servers func() []consensus.Server, lo
 		atomicfile.GiveUp(log, path, "which servers this one replaces; a dead one may need muster force-leave", err)
 	}
 	return r
-}
-
-func readArrival(path string) (record arrivalRecord, err error) {
-	file, err := os.ReadFile(path)
-	if err != nil {
-		return record, err
-	}
-	data, err := checksum.CutHeader(file)
-	if err != nil {
-		return record, err
-	}
-	err = json.Unmarshal(data, &record)
-	return record, err
 }
 
 // Update brings the record in line with the raft configuration. It returns nil unless this server has joined a running
@@ -106,11 +93,7 @@ func (r *ArrivalRecorder) save(record arrivalRecord) {
 	if r.path == "" {
 		return
 	}
-	data, err := json.Marshal(record)
-	if err == nil {
-		err = atomicfile.Replace(r.path, checksum.PrependHeader(data))
-	}
-	if err != nil {
+	if err := checkedjson.Write(r.path, record); err != nil {
 		r.log.Warn("cannot save which servers this one replaces", "file", r.path, "error", err)
 	}
 }

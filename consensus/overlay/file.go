@@ -1,15 +1,13 @@
 package overlay
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/checksum"
+	"muster/catalog/pkg/checkedjson"
 )
 
 const fileVersion = 1
@@ -58,15 +56,8 @@ func (k *Keeper) save() bool {
 }
 
 func readFacts(path string) ([]fact, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	if data, err = checksum.CutHeader(data); err != nil {
-		return nil, err
-	}
 	var f file
-	if err := json.Unmarshal(data, &f); err != nil {
+	if err := checkedjson.Read(path, &f); err != nil {
 		return nil, err
 	}
 	if f.Version != fileVersion {
@@ -84,9 +75,9 @@ func writeFacts(path string, facts []fact) error {
 	for _, s := range facts {
 		f.Facts = append(f.Facts, savedFact{s.kind, s.id, s.tag})
 	}
-	data, err := json.Marshal(f)
+	data, err := checkedjson.Encode(f)
 	if err != nil {
 		return err
 	}
-	return atomicfile.ReplaceUnsynced(path, checksum.PrependHeader(data))
+	return atomicfile.ReplaceUnsynced(path, data)
 }

@@ -1,17 +1,14 @@
 package dnssec
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/miekg/dns"
 
-	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/checksum"
+	"muster/catalog/pkg/checkedjson"
 )
 
 // fileVersion is the version of [signatureFile].
@@ -69,10 +66,7 @@ func (b *SignatureCache) Save(path string, now time.Time) error {
 		}
 		file.Sets = append(file.Sets, savedSet{e.key[:], e.synthetic, msg})
 	}
-	data, err := json.Marshal(file)
-	if err == nil {
-		err = atomicfile.Replace(path, checksum.PrependHeader(data))
-	}
+	err := checkedjson.Write(path, file)
 	if err != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -83,16 +77,10 @@ func (b *SignatureCache) Save(path string, now time.Time) error {
 
 // Restore adds the signatures of a file that Save has written. A missing file is no error.
 func (b *SignatureCache) Restore(path string) error {
-	data, err := os.ReadFile(path)
+	var file signatureFile
+	err := checkedjson.Read(path, &file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	}
-	if err == nil {
-		data, err = checksum.CutHeader(data)
-	}
-	var file signatureFile
-	if err == nil {
-		err = json.Unmarshal(data, &file)
 	}
 	if err != nil {
 		return err

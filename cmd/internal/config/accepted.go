@@ -3,7 +3,6 @@ package config
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,7 +11,7 @@ import (
 	"slices"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/checksum"
+	"muster/catalog/pkg/checkedjson"
 )
 
 // acceptedName is the file in the data directory that holds [accepted], as JSON after a line with its checksum.
@@ -118,25 +117,12 @@ func readAccepted(dataDir string, now *Files) (accepted, error) {
 	// This release deletes the former file. So if both exist, the former is from a return to an earlier release.
 	record, err := readFormerAccepted(dataDir, now)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = readChecked(filepath.Join(dataDir, acceptedName), &record)
+		err = checkedjson.Read(filepath.Join(dataDir, acceptedName), &record)
 	}
 	if err != nil {
 		return accepted{}, err
 	}
 	return record, nil
-}
-
-// readChecked reads JSON after a line with its checksum.
-func readChecked(path string, into any) error {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	data, err = checksum.CutHeader(data)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(data, into)
 }
 
 // hasRun reports whether an agent has run with a data directory. Early releases saved no accepted files, but a catalog.
@@ -195,11 +181,10 @@ func (c *Config) SaveAccepted() error {
 }
 
 func (a accepted) save(dataDir string) error {
-	data, err := json.Marshal(a)
+	data, err := checkedjson.Encode(a)
 	if err != nil {
 		return err
 	}
-	data = checksum.PrependHeader(data)
 
 	path := filepath.Join(dataDir, acceptedName)
 	if saved, _ := os.ReadFile(path); !bytes.Equal(saved, data) { // what cannot be read is written anew

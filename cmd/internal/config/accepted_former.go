@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"path/filepath"
 	"slices"
+
+	"muster/catalog/pkg/checkedjson"
 )
 
 // formerAcceptedName is the file in which 0.2.0 saved the accepted config files.
@@ -22,7 +24,7 @@ type formerAcceptedFile struct {
 // readFormerAccepted converts the file of 0.2.0. It has no order, so the present files give one.
 func readFormerAccepted(dataDir string, now *Files) (accepted, error) {
 	var former map[string]formerAcceptedFile
-	if err := readChecked(filepath.Join(dataDir, formerAcceptedName), &former); err != nil {
+	if err := checkedjson.Read(filepath.Join(dataDir, formerAcceptedName), &former); err != nil {
 		return accepted{}, err
 	}
 

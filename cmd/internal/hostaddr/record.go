@@ -3,11 +3,11 @@ package hostaddr
 import (
 	"encoding/json"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checkedjson"
 	"muster/catalog/pkg/checksum"
 )
 
@@ -50,7 +50,7 @@ func (r Record) At(own Addr, host Addrs) Record {
 	return Record{Own: own.Prefix, Link: own.Link, Beside: beside, Templates: r.Templates}
 }
 
-// File returns the content of a [RecordFile].
+// File returns the content of a [RecordFile]. Unlike that of [checkedjson.Encode], it ends with a newline.
 func (r Record) File() []byte {
 	text, _ := json.Marshal(r) // addresses and strings always encode
 	return checksum.PrependHeader(append(text, '\n'))
@@ -63,17 +63,8 @@ func (r Record) Save(dataDir string) error {
 
 // ReadRecord reads the record in a data directory. The error is [os.ErrNotExist] if there is none.
 func ReadRecord(dataDir string) (Record, error) {
-	file, err := os.ReadFile(filepath.Join(dataDir, RecordFile))
-	if err != nil {
-		return Record{}, err
-	}
-	text, err := checksum.CutHeader(file)
-	if err != nil {
-		return Record{}, err
-	}
-
 	var r Record
-	if err := json.Unmarshal(text, &r); err != nil {
+	if err := checkedjson.Read(filepath.Join(dataDir, RecordFile), &r); err != nil {
 		return Record{}, err
 	}
 	return r, nil
