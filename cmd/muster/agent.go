@@ -75,6 +75,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	s.LogTo(logging.NewBuffer(s.Stderr)) // the fatal error also goes to the log
 	copies, warnings := logging.OpenCopies(cfg.LogCopies, cfg.LogJSON, s.Name)
 	defer func() { copies.Close(err) }()
+	defer logging.ResetStandard()
 	cfg.Warnings = append(cfg.Warnings, warnings...)
 	// Ignore SIGPIPE, so that the agent survives when the reader of its log exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
@@ -89,6 +90,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
 		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: from.Load,
 		ControlSocket: s.Env(console.ControlEnv), Host: new(hostaddr.Polled), EnrollAgain: enroll.Again(s.Console, from.Paths),
+		TakeStandardLog: true,
 	}
 	if cfg.DevMode {
 		opts.Host = nil // a restart would lose its data

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/cmd/internal/logging"
 	"muster/cmd/muster/acl"
 	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/console"
@@ -27,6 +28,8 @@ import (
 )
 
 func main() {
+	logging.ResetStandard()
+
 	if child.IsSupervisor(os.Args) {
 		os.Exit(child.Supervise(os.Args))
 	}

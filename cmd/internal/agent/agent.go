@@ -61,6 +61,9 @@ type Options struct {
 	LogJournal bool
 	// LogCopies also receive the log. It may be nil.
 	LogCopies *logging.Copies
+	// TakeStandardLog makes the agent's log the target of Go's standard log. That belongs to the whole process, so the
+	// caller ends it with [logging.ResetStandard].
+	TakeStandardLog bool
 	// LoadConfig has built the agent's configuration, and builds it again for Reload. If it is nil, Reload fails.
 	LoadConfig config.Loader
 	// Sockets are DNS sockets from the service manager; see [dns.Deps]. The caller owns them and may close them after

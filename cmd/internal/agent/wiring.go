@@ -28,6 +28,9 @@ import (
 func (a *Agent) build(cfg *config.Config) error {
 	// The log comes first, because everything else writes to it.
 	a.logs = logging.New(a.opts.LogOutput, logging.Options{Level: cfg.LogLevel, JSON: cfg.LogJSON, Colour: a.opts.LogColour, Journal: a.opts.LogJournal, Copies: a.opts.LogCopies})
+	if a.opts.TakeStandardLog {
+		a.logs.TakeStandard()
+	}
 	a.logs.Info("starting", "version", a.opts.Version, "node", cfg.NodeName, "datacenter", cfg.Datacenter, "server", cfg.Server)
 	for _, w := range cfg.Warnings {
 		a.logs.Warn("configuration", "warning", w)
