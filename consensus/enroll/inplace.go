@@ -21,6 +21,9 @@ const (
 	Secured Step = 0
 )
 
+// StepTag is the gossip tag in which an agent names its [Step], while that is [Accepts] or [Sends].
+const StepTag = "step"
+
 // checkInPlace checks that a host with data has that of this cluster. While the server port is
 // open to anyone, such a host needs no invitation of its own to keep its name.
 func (s *Server) checkInPlace(snap *state.Snapshot, h *enrolment.Host, q request, i *enrolment.Invitation) error {

@@ -66,6 +66,7 @@ for host in s1 s3; do enroll $host "$servers" >/dev/null; restart $host; done
 says 'a step too early' 'would cut off these agents: web1, web2, web3' set_up s1 enroll -step 2
 for host in web1 web2 web3; do enroll $host "$clients" >/dev/null; restart $host; done
 for n in 2 3; do
+  says "doctor names step $n" "step $n of 3 is missing on s1, s2, s3" as_host web1 doctor
   for host in web1 web2 web3 s1 s2 s3; do await 30 "$host takes step $n" set_up $host enroll -step $n && restart $host; done
 done
 says 'the same step again' 'nothing was changed' set_up s1 enroll -step 3

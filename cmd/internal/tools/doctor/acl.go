@@ -64,7 +64,7 @@ func evaluateRefusals(stats map[string]string) []Finding {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration. "+
-			"An enrolled host's own token writes only the services of its invitation",
+			"An enrolled host's own token writes only the services of its invitation: see enrolment.md#let-a-host-register-more-services",
 			"ACLs refuse the registration of %s: %s", shortList(byReason[reason]), reason)...)
 	}
 	return out
@@ -94,6 +94,10 @@ func (t ownToken) evaluate(stats map[string]string, now time.Time) []Finding {
 // evaluateACLModes reports alive members whose ACL mode differs from that of most servers. Older releases do not
 // advertise their mode.
 func evaluateACLModes(members []api.AgentMember) []Finding {
+	if enrollsInPlace(members) {
+		return nil
+	}
+
 	all, servers := map[string][]string{}, map[string]int{}
 	for _, m := range members {
 		if mode := m.Tags[api.TagACL]; mode != "" && api.MemberStatus(m.Status) == api.MemberAlive {

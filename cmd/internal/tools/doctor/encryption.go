@@ -42,6 +42,9 @@ func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
 		if len(out) > 0 {
 			return out
 		}
+		if enrollsInPlace(members) {
+			return skip("this agent gets the gossip key when it enrolls: see members")
+		}
 		return evaluateUnencrypted(c.settings.BindAddr)
 	}
 	if e, isAnswer := errors.AsType[*client.Error](err); isAnswer && e.Status == http.StatusForbidden { // as with the token of an enrolled host
@@ -188,8 +191,12 @@ func evaluateMismatches(failed map[gossip.Mismatch][]string) []Finding {
 }
 
 // evaluateEncryption reports the alive members that lag behind in a change from plain to encrypted gossip, with their
-// next step. It returns nil if no change is in progress.
+// next step. It returns nil if no change is in progress, or if an enrolment makes the change.
 func evaluateEncryption(members []api.AgentMember) []Finding {
+	if enrollsInPlace(members) {
+		return nil
+	}
+
 	by := map[string][]string{}
 	for _, m := range members {
 		if api.MemberStatus(m.Status) == api.MemberAlive {

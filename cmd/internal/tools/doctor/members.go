@@ -29,7 +29,8 @@ func checkMembers(ctx context.Context, c *agentInfo) []Finding {
 	if c.local {
 		answering = answeringFailed(ctx, members)
 	}
-	return append(evaluateMembers(members, answering), evaluateACLModes(members)...)
+
+	return slices.Concat(evaluateMembers(members, answering), evaluateACLModes(members), evaluateEnrolment(members))
 }
 
 // answeringFailed returns the failed members whose gossip address accepts TCP connections and does not belong to an
@@ -101,7 +102,7 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 		out = append(out, warn("run `muster doctor` there: most often TLS is missing, or a firewall blocks the server port; do not use force-leave",
 			"alive, but without a connection to any server, so the catalog may have outdated health for their services: %s", shortList(names))...)
 	}
-	if names := client.PlainText(members); len(names) > 0 {
+	if names := client.PlainText(members); len(names) > 0 && !enrollsInPlace(members) {
 		out = append(out, warn("set verify_outgoing there before you set verify_incoming on servers, which then refuse them",
 			"some agents use TLS to reach servers, these do not: %s", shortList(names))...)
 	}

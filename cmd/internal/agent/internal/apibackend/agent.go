@@ -97,7 +97,7 @@ func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
 // apiMember converts a member and adds the tags that Consul's clients expect.
 func apiMember(m *gossip.Member) api.AgentMember {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
-	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL, enroll.Tag} {
+	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL, enroll.Tag, enroll.StepTag} {
 		if m.Tags[own] != "" {
 			tags[own] = m.Tags[own]
 		}

@@ -104,6 +104,9 @@ func (s *Self) Tags() map[string]string {
 	if s.Certs != nil && s.Certs.VerifyOutgoing() {
 		t[TagTLS] = "1"
 	}
+	if step := s.Config().Enrolment.Step; step != enroll.Secured {
+		t[enroll.StepTag] = strconv.Itoa(int(step))
+	}
 	if altAddr := s.Config().OtherFamilyAddr; altAddr.IsValid() {
 		t[gossip.TagAltAddr] = altAddr.String()
 	}
