@@ -137,8 +137,9 @@ func clock(t, now time.Time) string {
 	return t.Format(time.DateTime)
 }
 
-// judgedByServers is there because an agent with other settings may have answered differently.
-const judgedByServers = "The history judges by the servers' settings, not by an agent's own."
+// onlyPassingNote follows events that say what was in DNS. The servers work those out with their own setting, so they
+// list an instance in warning as in DNS even if an agent with only_passing left it out.
+const onlyPassingNote = "An agent whose dns_config.only_passing differs from the servers' may have answered differently."
 
 // lateAfter is how far behind a server may be before the output says so.
 const lateAfter = 3 * time.Second
@@ -157,7 +158,7 @@ func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now t
 	if slices.ContainsFunc(h.Events, func(e api.HistoryEvent) bool {
 		return e.Action == api.ActionLeftDNS || e.Action == api.ActionEnteredDNS
 	}) {
-		fmt.Fprintln(w, judgedByServers)
+		fmt.Fprintln(w, onlyPassingNote)
 	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
 		fmt.Fprintf(w, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)

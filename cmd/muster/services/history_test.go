@@ -55,7 +55,7 @@ func TestPrintHistory(t *testing.T) {
 11:00:00  keys app/*         deleted     3 keys, recursively, through 10.0.0.9
 11:00:00  node host3         registered  by the agent on host3
 11:00:00  leader             lost
-The history judges by the servers' settings, not by an agent's own.
+An agent whose dns_config.only_passing differs from the servers' may have answered differently.
 The history ends at 11:59:00: s1 has not heard from a leader since then.
 `
 	var got strings.Builder
@@ -93,7 +93,7 @@ in   w5        n3                     critical            critical, kept by the 
 out  w6        n3                     deregistered        deregistered
 
 A brake kept the instances in DNS that failed together.
-The history judges by the servers' settings, not by an agent's own.
+An agent whose dns_config.only_passing differs from the servers' may have answered differently.
 `},
 		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {"OnlyPassing": true, "EmptyMs": 204, "Instances": [
 			{"Node": "n1", "ID": "w1", "Status": "passing", "Verdict": "healthy", "OutMs": 204, "OutWhy": "refused"},
@@ -105,7 +105,7 @@ in   w1        n1    passing  out for 204 ms within this second: refused
 out  w2        n1    warning  in warning, and only_passing is set; slow
 
 The servers had only_passing set.
-The history judges by the servers' settings, not by an agent's own.
+An agent whose dns_config.only_passing differs from the servers' may have answered differently.
 `},
 		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {}`}, Stdout: "v1.web.service.consul. at " + at + ": 0 of 0 instances healthy\n", Code: 1},
 		{Args: why, Requests: explain, Responses: map[string]string{explain: `200 {"Name": "n1.node.consul.", "Names": [{"Node": "n1"}]}`}, Stderr: "history -node NAME", Code: 1},

@@ -89,7 +89,7 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 	if past.OnlyPassing {
 		fmt.Fprintln(w, "The servers had only_passing set.")
 	}
-	fmt.Fprintln(w, judgedByServers)
+	fmt.Fprintln(w, onlyPassingNote)
 }
 
 // partOfSpan reports whether something held for some of a span, but not for all of it.
