@@ -242,7 +242,10 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"
 
       - alert: MusterDNSErrors
-        expr: sum by (job, cluster, instance) (rate(muster_dns_queries_total{rcode="SERVFAIL"}[5m])) / sum by (job, cluster, instance) (rate(muster_dns_queries_total[5m])) > 0.05
+        # Refused queries do not count. systemd-resolved sends so many for other names that they would hide the errors.
+        expr: >-
+          sum by (job, cluster, instance) (rate(muster_dns_queries_total{rcode="SERVFAIL"}[5m]))
+          / sum by (job, cluster, instance) (rate(muster_dns_queries_total{rcode!="REFUSED"}[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:

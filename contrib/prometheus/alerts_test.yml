@@ -337,6 +337,20 @@ tests:
           - {labels: '{alertname="MusterLeaderChanges"}', value: 1}
           - {labels: '{alertname="MusterStale"}', value: 1}
 
+  - name: refused queries for other names fire nothing, and hide no errors
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x30'}
+      - {series: 'muster_dns_queries_total{job="muster", instance="a", rcode="REFUSED", type="A", path="slow"}', values: '0+900x30'}
+      - {series: 'muster_dns_queries_total{job="muster", instance="a", rcode="NOERROR", type="A", path="hit"}', values: '0+90x30'}
+      - {series: 'muster_dns_queries_total{job="muster", instance="a", rcode="SERVFAIL", type="A", path="slow"}', values: '0x10 0+10x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="MusterDNSErrors"}', value: 1}
+
   - name: many checks fail, questions fail and are slow, failures are slow, a certificate ends
     interval: 1m
     input_series:

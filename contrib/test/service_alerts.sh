@@ -124,7 +124,7 @@ fires 'MusterMaintenanceForgotten/service=spare MusterServiceDegraded/web Muster
 fires hidden 'ALERTS{alertstate="firing", alertname="MusterServiceDown", job="muster-limited"}' service reason
 fires "$net.4:8500" 'ALERTS{alertstate="firing", alertname="MusterRecursorsFail", job="muster"}' instance
 is '' series '{service="batch"}' __name__
-is 'db web' series "$(panel 'Which services' muster)" service
+is 'db web' series "$(panel 'Unhealthy services' muster)" service
 for job in muster muster-limited; do
   is 1 value "$(panel 'Services down' $job)"
   is 1 value "$(panel 'Services degraded' $job)"

@@ -96,7 +96,8 @@ func (p *Plan) resolvedGlobal(h *Host) error {
 	text, c := resolvedText(&p.Target, "Resolve"), h.resolvedConf(p.Server)
 	if len(c.servers) == 0 {
 		if !p.forwards() {
-			p.note("if no network interface has a DNS server, systemd-resolved asks muster for other names too. muster refuses those unless the agent has \"recursors\"")
+			p.note("systemd-resolved asks muster for other names too. muster refuses those, and programs get the answer " +
+				"of the network's DNS server. If no network interface has a DNS server, give the agent \"recursors\"")
 		}
 		return p.addFile(h, resolvedPath, text)
 	}
