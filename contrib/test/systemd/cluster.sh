@@ -110,7 +110,7 @@ on web1 test ! -e /etc/systemd/resolved.conf.d/muster.conf || fail 'systemd-reso
 is '' on web1 systemctl list-units --no-legend --state=active,activating,failed 'muster*'
 
 step 'a purge removes the credentials'
-on server1 rm /etc/muster.d/scrape.json # a purge keeps the operator's files
+on server1 rm /etc/muster.d/scrape.json /etc/muster.d/scrape-service.json # a purge keeps the operator's files
 on server1 dpkg --purge muster >/dev/null 2>&1
 on server1 test ! -e /etc/muster.d || fail 'purge left files behind'
 podman rm -f -t 0 "${hosts[@]}" >/dev/null
