@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/catalog/stats"
 	"muster/metrics"
 )
 
@@ -24,12 +25,12 @@ func (r *Replica) Stats() map[string]string {
 	s["catalog_index"] = strconv.FormatUint(r.state.Applied(), 10)
 	s["ready"] = strconv.FormatBool(r.Ready())
 	p := r.paused()
-	s["disk_stalled"] = strconv.FormatBool(p == nil && r.watchdog.Stalled())
+	s[stats.Name(stats.DiskStalled)] = strconv.FormatBool(p == nil && r.watchdog.Stalled())
 	if p != nil {
-		s["disk_full"] = p.err().Error()
+		s[stats.Name(stats.DiskFull)] = p.err().Error()
 	}
 	if err := r.Err(); err != nil {
-		s["failure"] = err.Error()
+		s[stats.Name(stats.RaftFailure)] = err.Error()
 	}
 	return s
 }

@@ -17,6 +17,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
+	"muster/catalog/stats"
 )
 
 // tokensFile, in the data directory, stores the tokens that were set over HTTP. Its name and format are Consul's.
@@ -147,55 +148,62 @@ type need struct {
 
 var dnsNeeds = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 
-// Stats describes the agent's own tokens for `muster info`, under their names in acl.tokens: accessor, missing
-// permissions, expiry and errors. It also lists the registrations that ACLs refuse. `muster doctor` evaluates the
-// result.
-func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal) map[string]string {
-	out, tables, secrets := map[string]string{}, s.ACL(), x.current()
-	add := func(kind string, who acl.Caller, err error, needs ...need) {
+// AddStats describes the agent's own tokens for `muster info`: accessor, missing permissions, expiry and errors. It also
+// lists the registrations that ACLs refuse. `muster doctor` evaluates the result.
+func (x *Enforcer) AddStats(out stats.Values, s *state.Snapshot, node string, refused []local.Refusal) {
+	tables := s.ACL()
+	secrets := x.current()
+	add := func(token stats.Token, who acl.Caller, err error, needs ...need) {
 		if err != nil {
-			out[kind+"_error"] = err.Error()
+			out.SetText(token.Problem(), err.Error())
 			return
 		}
-		out[kind+"_accessor"] = who.AccessorID
-		if who.AccessorID == acl.AnonymousID {
-			out[kind+"_accessor"] = "anonymous"
+
+		accessor := who.AccessorID
+		if accessor == acl.AnonymousID {
+			accessor = "anonymous"
 		}
+		out.SetText(token.Accessor(), accessor)
+
 		if lacks := missingPermissions(who, needs); lacks != "" {
-			out[kind+"_lacks"] = lacks
+			out.SetText(token.Lacks(), lacks)
 		}
 		if at := expiryOf(tables, who); !at.IsZero() {
-			out[kind+"_expires"] = at.UTC().Format(time.RFC3339)
+			out.SetTime(token.Expires(), at)
 		}
 	}
+
 	who, err := x.dnsCaller(tables, secrets.ForDNS(), downRule{useTables: true})
-	add("dns", who, err, dnsNeeds...)
+	add(stats.DNSToken, who, err, dnsNeeds...)
+
 	who, err = x.Resolver.Resolve(tables, secrets.ForAgent(), time.Now())
-	add("agent", who, err, need{acl.Node, acl.Write, node})
-	for kind, secret := range map[string]acl.Secret{
-		"default": secrets.Default, "config_file_service_registration": secrets.ConfigFileServiceRegistration,
+	add(stats.AgentToken, who, err, need{acl.Node, acl.Write, node})
+
+	for token, secret := range map[stats.Token]acl.Secret{
+		stats.DefaultToken:    secrets.Default,
+		stats.ConfigFileToken: secrets.ConfigFileServiceRegistration,
 	} {
 		if secret != "" {
 			who, err = x.Resolver.Resolve(tables, string(secret), time.Now())
-			add(kind, who, err)
+			add(token, who, err)
 		}
 	}
+
 	for _, r := range refused {
-		what := "the node or its checks"
+		what := stats.RefusedNode
 		if r.ServiceID != "" {
-			what = "service " + r.ServiceID
+			what = stats.RefusedService + r.ServiceID
 		}
-		out["refused "+what] = r.Reason
+		out.SetText(stats.Refused.Item(what), r.Reason)
 	}
-	return out
 }
 
-// NoteGoneTokens adds to the result of Stats the services that are in the catalog, although their tokens are not valid
-// any more. tokens is by service ID.
-func (x *Enforcer) NoteGoneTokens(stats map[string]string, s *state.Snapshot, node string, tokens map[string]string) {
+// AddGoneTokens lists the services that are in the catalog, although their tokens are not valid any more. tokens is by
+// service ID.
+func (x *Enforcer) AddGoneTokens(out stats.Values, s *state.Snapshot, node string, tokens map[string]string) {
 	for id, secret := range tokens {
 		if _, err := x.Resolver.Resolve(s.ACL(), secret, time.Now()); err != nil && s.Instance(node, id) != nil {
-			stats["gone token of "+id] = err.Error()
+			out.SetText(stats.GoneTokens.Item(id), err.Error())
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
@@ -96,7 +97,8 @@ func (s *commandSet) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dnsSettings{from: fmt.Sprintf("as agent %s says", self.Config.NodeName), notListening: self.Stats["not_listening"]}
+	d := &dnsSettings{from: fmt.Sprintf("as agent %s says", self.Config.NodeName)}
+	d.notListening = stats.Values(self.Stats).List(stats.NotListening)
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("read the agent's DNS settings: %w", err)
 	}

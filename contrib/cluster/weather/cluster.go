@@ -17,6 +17,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/stats"
 )
 
 const servers, clients = 3, 8
@@ -131,7 +132,7 @@ func (c *cluster) boot(hosts ...*host) {
 func (c *cluster) leader() *host {
 	at := 0
 	c.await("a leader", func() bool {
-		at = slices.IndexFunc(c.servers, func(h *host) bool { return h.agent.Running() && h.stat("consul", "leader") == "true" })
+		at = slices.IndexFunc(c.servers, func(h *host) bool { return h.agent.Running() && h.stats().Flag(stats.IsLeader) })
 		return at >= 0
 	})
 	return c.servers[max(at, 0)]
@@ -139,7 +140,7 @@ func (c *cluster) leader() *host {
 
 // followers returns the clients that a server feeds.
 func (c *cluster) followers(server *host) []*host {
-	return slices.DeleteFunc(slices.Clone(c.clients), func(h *host) bool { return h.stat("view", "server") != server.addr.String()+":8300" })
+	return slices.DeleteFunc(slices.Clone(c.clients), func(h *host) bool { return h.stats().Text(stats.FeedServer) != server.addr.String()+":8300" })
 }
 
 // busiestFollower returns the server that feeds the most clients, apart from the leader.

@@ -5,6 +5,8 @@ package main
 import (
 	"syscall"
 	"time"
+
+	"muster/catalog/stats"
 )
 
 // event is one row of the table.
@@ -173,7 +175,7 @@ func hostsReturn(c *cluster, away []*host) figures {
 	c.cut([]*host{dead}, c.all)
 	var connected time.Time
 	for _, h := range without(away, c.servers...) {
-		c.await("a server", func() bool { return h.stat("view", "connected") == "true" })
+		c.await("a server", func() bool { return h.stats().Flag(stats.FeedConnected) })
 		connected = time.Now()
 	}
 	c.sleep(aftermath)

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/stats"
 	"muster/contrib/cluster/fleet"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -104,10 +105,10 @@ func call[T any](h *host, method, path, body string) (reply T, err error) {
 	return reply, err
 }
 
-// stat returns a figure of `muster info`, or "" if the agent does not answer.
-func (h *host) stat(group, key string) string {
-	self, _ := call[struct{ Stats map[string]map[string]string }](h, http.MethodGet, "/v1/agent/self", "")
-	return self.Stats[group][key]
+// stats returns the figures of `muster info`. There are none if the agent does not answer.
+func (h *host) stats() stats.Values {
+	self, _ := call[struct{ Stats stats.Values }](h, http.MethodGet, "/v1/agent/self", "")
+	return self.Stats
 }
 
 const queryInterval = 50 * time.Millisecond

@@ -16,6 +16,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/state"
+	"muster/catalog/stats"
 	"muster/metrics"
 )
 
@@ -180,10 +181,8 @@ type Self struct {
 	BuildDate string // RFC 3339
 	// Settings are the active settings that clients read, under Consul's names. None is a secret.
 	Settings map[string]any
-	// Stats are grouped values, as `muster info` prints them. They use Consul's names where those exist: consul
-	// (server, leader, leader_addr), raft (state, term, last_log_index, ...), serf_lan and serf_wan (members, failed,
-	// left, ...). Other groups, such as view and tls, are muster's own.
-	Stats map[string]map[string]string
+	// Stats are the figures that `muster info` prints.
+	Stats stats.Values
 	// Datacenters are the other datacenters, by name.
 	Datacenters map[string]api.OtherDatacenter
 }

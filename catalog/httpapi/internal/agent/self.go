@@ -17,6 +17,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/stats"
 )
 
 func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
@@ -37,8 +38,9 @@ func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
 	if out.Stats == nil {
 		out.Stats = map[string]map[string]string{}
 	}
-	if build := out.Stats["build"]; build != nil {
-		build["version"], build["muster"] = convert.Version(h.ConsulVersion, self.Version), self.Version
+	if self.Stats.Has(stats.BuildGroup) {
+		self.Stats.SetText(stats.Version, convert.Version(h.ConsulVersion, self.Version))
+		self.Stats.SetText(stats.MusterVersion, self.Version)
 	}
 	members, err := h.Agent.Members(false)
 	if err != nil {

@@ -4,42 +4,42 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/stats"
 )
 
 // ownToken is a token that the agent itself uses.
 type ownToken struct {
-	name        string // prefix of its entries in `muster info`
+	name        stats.Token
 	keys        string // config keys that set it
 	consequence string // what fails without it
 	remedy      string // for missing permissions
 }
 
 var ownTokens = []ownToken{
-	{"dns", "acl.tokens.dns or acl.tokens.default", "DNS refuses names", "give it the templated policy builtin/dns, unless it should hide names"},
-	{"agent", "acl.tokens.agent or acl.tokens.default", "the agent cannot keep its own node in the catalog", "set acl.tokens.agent to a token with a node identity of this node"},
-	{"default", "acl.tokens.default", "HTTP requests without a token are refused", ""},
-	{"config_file_service_registration", "acl.tokens.config_file_service_registration", "services in config files are not registered", ""},
+	{stats.DNSToken, "acl.tokens.dns or acl.tokens.default", "DNS refuses names", "give it the templated policy builtin/dns, unless it should hide names"},
+	{stats.AgentToken, "acl.tokens.agent or acl.tokens.default", "the agent cannot keep its own node in the catalog", "set acl.tokens.agent to a token with a node identity of this node"},
+	{stats.DefaultToken, "acl.tokens.default", "HTTP requests without a token are refused", ""},
+	{stats.ConfigFileToken, "acl.tokens.config_file_service_registration", "services in config files are not registered", ""},
 }
 
 // checkTokens reports nothing while ACLs are off.
 func checkTokens(_ context.Context, c *agentInfo) []Finding {
-	if c.self == nil || c.self.Stats["acl"] == nil {
+	if !c.stats().Has(stats.ACLGroup) {
 		return nil
 	}
-	return evaluateTokens(c.self.Stats["acl"], time.Now())
+	return evaluateTokens(c.stats(), time.Now())
 }
 
-// evaluateTokens checks the agent's own tokens, from the acl group of `muster info`.
-func evaluateTokens(stats map[string]string, now time.Time) []Finding {
+// evaluateTokens checks the agent's own tokens.
+func evaluateTokens(info stats.Values, now time.Time) []Finding {
 	var out []Finding
 	for _, t := range ownTokens {
-		out = append(out, t.evaluate(stats, now)...)
+		out = append(out, t.evaluate(info, now)...)
 	}
-	out = append(out, evaluateRefusals(stats)...)
+	out = append(out, evaluateRefusals(info)...)
 	if len(out) == 0 {
 		return ok("ACLs are on, and the agent's own tokens have the permissions that they need")
 	}
@@ -47,16 +47,19 @@ func evaluateTokens(stats map[string]string, now time.Time) []Finding {
 }
 
 // evaluateRefusals lists the registrations that ACLs refuse, grouped by reason.
-func evaluateRefusals(stats map[string]string) []Finding {
-	byReason := map[string][]string{}
-	var gone []string
-	for _, key := range slices.Sorted(maps.Keys(stats)) {
-		if what, is := strings.CutPrefix(key, "refused "); is && stats["gone token of "+strings.TrimPrefix(what, "service ")] == "" {
-			byReason[stats[key]] = append(byReason[stats[key]], what)
-		} else if id, is := strings.CutPrefix(key, "gone token of "); is {
-			gone = append(gone, id)
-		}
+func evaluateRefusals(info stats.Values) []Finding {
+	gone := slices.Sorted(maps.Keys(info.List(stats.GoneTokens)))
+	refused := info.List(stats.Refused)
+	for _, id := range gone {
+		delete(refused, stats.RefusedService+id) // one finding is enough
 	}
+
+	byReason := map[string][]string{}
+	for _, what := range slices.Sorted(maps.Keys(refused)) {
+		reason := refused[what]
+		byReason[reason] = append(byReason[reason], what)
+	}
+
 	var out []Finding
 	if len(gone) > 0 {
 		out = fail("register them again with a valid token. Until then they stay and their checks count, but they cannot change, or return after this agent leaves",
@@ -70,19 +73,19 @@ func evaluateRefusals(stats map[string]string) []Finding {
 	return out
 }
 
-func (t ownToken) evaluate(stats map[string]string, now time.Time) []Finding {
-	if why := stats[t.name+"_error"]; why != "" {
+func (t ownToken) evaluate(info stats.Values, now time.Time) []Finding {
+	if why := info.Text(t.name.Problem()); why != "" {
 		return fail("set a token that is valid. An enrolled host gets a new one when it enrolls again, with `muster invite create -node NODE`", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
 	}
 	var out []Finding
-	accessor := stats[t.name+"_accessor"]
-	if lacks := stats[t.name+"_lacks"]; lacks != "" {
+	accessor := info.Text(t.name.Accessor())
+	if lacks := info.Text(t.name.Lacks()); lacks != "" {
 		out = warn(t.remedy, "%s: the token in %s (%s) lacks %s", t.consequence, t.keys, accessor, lacks)
 	}
-	if text := stats[t.name+"_expires"]; text != "" {
-		at, err := time.Parse(time.RFC3339, text)
+	if text := info.Text(t.name.Expires()); text != "" {
+		at, valid := info.Time(t.name.Expires())
 		switch {
-		case err != nil:
+		case !valid:
 			out = append(out, fail("use the version of muster that the agent has", "the agent reports %q as the expiry of token %s", text, accessor)...)
 		case at.Sub(now) < expiryWarning:
 			out = append(out, warn("set one that does not expire", "the token in %s (%s) expires at %s. From then on %s", t.keys, accessor, text, t.consequence)...)

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 )
 
 // maxReplicationLag is how old the copies of tokens may be without a failure. It covers an election in the primary.
@@ -14,7 +15,7 @@ const maxReplicationLag = 10 * time.Second
 
 // checkReplication reports nothing in a datacenter that copies no tokens.
 func checkReplication(ctx context.Context, c *agentInfo) []Finding {
-	if c.self == nil || c.self.Stats["acl"] == nil || c.stat("consul", "leader_addr") == "" { // other checks report these
+	if !c.stats().Has(stats.ACLGroup) || c.stats().Text(stats.LeaderAddr) == "" { // other checks report these
 		return nil
 	}
 	status, err := c.Agent.ACLReplication(ctx, client.Query{})

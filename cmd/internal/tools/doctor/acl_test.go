@@ -8,22 +8,23 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 )
 
 func TestEvaluateTokens(t *testing.T) {
 	now := time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
 	for _, v := range []findingsCase{
-		{"well", evaluateTokens(map[string]string{"dns_accessor": "d", "agent_accessor": "a", "agent_expires": "2027-06-01T00:00:00Z"}, now),
+		{"well", tokenFindings(map[string]string{"dns_accessor": "d", "agent_accessor": "a", "agent_expires": "2027-06-01T00:00:00Z"}, now),
 			"ok ACLs are on, and the agent's own tokens have the permissions that they need"},
-		{"no permissions", evaluateTokens(map[string]string{
+		{"no permissions", tokenFindings(map[string]string{
 			"dns_accessor": "d", "dns_lacks": "service:read on all names", "agent_accessor": "anonymous", "agent_lacks": `node:write on "n1"`,
 		}, now), "warn DNS refuses names: the token in acl.tokens.dns or acl.tokens.default (d) lacks service:read on all names\n" +
 			`warn the agent cannot keep its own node in the catalog: the token in acl.tokens.agent or acl.tokens.default (anonymous) lacks node:write on "n1"`},
-		{"deleted", evaluateTokens(map[string]string{"dns_error": "ACL not found"}, now),
+		{"deleted", tokenFindings(map[string]string{"dns_error": "ACL not found"}, now),
 			"FAIL DNS refuses names: the token in acl.tokens.dns or acl.tokens.default cannot be used: ACL not found"},
-		{"not for long", evaluateTokens(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
+		{"not for long", tokenFindings(map[string]string{"default_accessor": "x", "default_expires": "2026-12-25T00:00:00Z"}, now),
 			"warn the token in acl.tokens.default (x) expires at 2026-12-25T00:00:00Z. From then on HTTP requests without a token are refused"},
-		{"refused registrations", evaluateTokens(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
+		{"refused registrations", tokenFindings(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
 			"FAIL ACLs refuse the registration of service a, service b: ACL not found"},
 		{"the same mode, or an older release", evaluateModes("deny", "deny", ""), ""},
 		{"a client without ACLs", evaluateModes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
@@ -51,8 +52,12 @@ func evaluateModes(all ...string) []Finding {
 }
 
 func TestServiceWhoseTokenIsGone(t *testing.T) {
-	got := evaluateTokens(map[string]string{"gone token of web": "ACL not found", "refused service web": "ACL not found", "gone token of db": "ACL not found"}, time.Now())
+	got := tokenFindings(map[string]string{"gone token of web": "ACL not found", "refused service web": "ACL not found", "gone token of db": "ACL not found"}, time.Now())
 	if len(got) != 1 || got[0].Text != "the token of these services is gone: db, web" {
 		t.Errorf("%+v", got)
 	}
+}
+
+func tokenFindings(group map[string]string, now time.Time) []Finding {
+	return evaluateTokens(stats.Values{"acl": group}, now)
 }

@@ -18,6 +18,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/decode"
+	"muster/catalog/stats"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
 )
@@ -144,17 +145,17 @@ func (c *agentInfo) decodeSettings(from map[string]any) error {
 	return nil
 }
 
-// stat returns a value of `muster info`, or "" if it is missing.
-func (c *agentInfo) stat(group, name string) string {
+// stats returns the figures of `muster info`. There are none if the agent does not answer.
+func (c *agentInfo) stats() stats.Values {
 	if c.self == nil {
-		return ""
+		return nil
 	}
-	return c.self.Stats[group][name]
+	return c.self.Stats
 }
 
 // enrolled reports whether the agent has its certificate and its token from the servers.
 func (c *agentInfo) enrolled() bool {
-	return c.stat("tls", "renews") == "true" || c.cfg != nil && c.cfg.Enrolment.Renew
+	return c.stats().Flag(stats.Renews) || (c.cfg != nil && c.cfg.Enrolment.Renew)
 }
 
 func checkAgent(ctx context.Context, c *agentInfo) []Finding {
@@ -164,11 +165,11 @@ func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 			role = "server"
 		}
 		found := ok("%s, a %s in %s, version %s, up for %s, answers at %s",
-			cfg.NodeName, role, cfg.Datacenter, cfg.Own(), c.stat("runtime", "uptime"), c.Agent.Addr())
+			cfg.NodeName, role, cfg.Datacenter, cfg.Own(), c.stats().Text(stats.Uptime), c.Agent.Addr())
 		if waiting := c.settings.RestartNeededFor; len(waiting) > 0 {
 			found = append(found, warn("restart the agent at a convenient time", "the config files have new values that need a restart: %s", strings.Join(waiting, ", "))...)
 		}
-		if why := c.stat("tls", "refusal"); why != "" {
+		if why := c.stats().Text(stats.HostRefusal); why != "" {
 			found = append(found, fail("", "%s", why)...)
 		}
 		if c.settings.LeavesAtRestart {

@@ -74,7 +74,7 @@ func TestCollectInfo(t *testing.T) {
 	}
 	defer agent.Close()
 	c := collectInfo(t.Context(), Target{Agent: agent, Timeout: defaultTimeout})
-	if c.agentErr != nil || !c.hasSettings || c.local || !c.settings.ServerMode || len(c.settings.ports()) != 2 || c.settings.SnapshotAgent.Interval != "1h0m0s" || c.stat("raft", "leader") != "x" {
+	if c.agentErr != nil || !c.hasSettings || c.local || !c.settings.ServerMode || len(c.settings.ports()) != 2 || c.settings.SnapshotAgent.Interval != "1h0m0s" || c.stats()["raft"]["leader"] != "x" {
 		t.Errorf("%+v", c)
 	}
 	if c.clockOffset > -24*365 {

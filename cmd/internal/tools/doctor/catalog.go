@@ -12,6 +12,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/source/kubernetes"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 )
 
@@ -19,11 +20,15 @@ import (
 const staleAge = 10 * time.Second
 
 func checkCatalog(_ context.Context, c *agentInfo) []Finding {
+	info := c.stats()
 	f := catalogFacts{
-		ready: c.stat("catalog", "ready") == "true", index: c.stat("catalog", "index"), age: c.stat("catalog", "age"),
-		fromDisk: c.stat("view", "from_disk") == "true", server: c.stat("view", "server"),
+		ready:    info.Flag(stats.CatalogReady),
+		index:    info.Text(stats.CatalogIndex),
+		age:      info.Text(stats.CatalogAge),
+		fromDisk: info.Flag(stats.FromDisk),
+		server:   info.Text(stats.FeedServer),
 	}
-	return append(f.evaluate(), evaluateUncommitted(c.stat("catalog", "uncommitted"), c.stat("serf_lan", "verdicts_paused"))...)
+	return append(f.evaluate(), evaluateUncommitted(info.Text(stats.Uncommitted), info.Text(stats.VerdictsPaused))...)
 }
 
 // evaluateUncommitted reports where answers and the catalog lag behind what agents know. It reports nothing otherwise.
@@ -70,8 +75,8 @@ func checkServices(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return slices.Concat(evaluateServices(services), evaluateLoopbackOnly(c.stat("agent", "loopback_only")),
-		evaluateHoldsAndConflicts(c.stat("catalog", "held_here"), c.stat("catalog", "tag_conflicts")))
+	return slices.Concat(evaluateServices(services), evaluateLoopbackOnly(c.stats().Text(stats.LoopbackOnly)),
+		evaluateHoldsAndConflicts(c.stats().Text(stats.HeldHere), c.stats().Text(stats.TagConflicts)))
 }
 
 // evaluateLoopbackOnly reports healthy instances that other hosts cannot reach. It reports nothing if there are none.
@@ -221,7 +226,7 @@ func checkHealthChecks(ctx context.Context, c *agentInfo) []Finding {
 			critical++
 		}
 	}
-	return evaluateHealthChecks(critical, len(checks), c.stat("agent", "tag_checks"))
+	return evaluateHealthChecks(critical, len(checks), c.stats().Text(stats.TagChecks))
 }
 
 // evaluateHealthChecks does not judge the checks of tags, because they fail on every replica. ofTags is their number, or empty.

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/timesync"
+	"muster/catalog/stats"
 )
 
 // clockFacts describes how other clocks differ from that of this machine.
@@ -34,9 +35,9 @@ type serverClock struct {
 // serverClocks returns the clocks that the agent has read. A client reads them only while it renews or is refused, so
 // otherwise the leader's readings count.
 func serverClocks(ctx context.Context, c *agentInfo) (clocks []serverClock) {
-	read := c.self.Stats["clocks"]
+	read := c.stats().List(stats.Clocks)
 	for _, name := range slices.Sorted(maps.Keys(read)) {
-		if ahead, err := time.ParseDuration(read[name]); err == nil {
+		if ahead, valid := c.stats().Duration(stats.Clock(name)); valid {
 			clocks = append(clocks, serverClock{name, ahead, "the agent's"})
 		}
 	}
@@ -134,7 +135,7 @@ func checkClock(ctx context.Context, c *agentInfo) []Finding {
 	}
 	if c.self != nil {
 		f.servers = serverClocks(ctx, c)
-		f.issued = c.stat("tls", "server_port_not_before")
+		f.issued = c.stats().Text(stats.ServerPort.NotBefore())
 	}
 	f.synced, f.maxError = timesync.Kernel()
 	return f.evaluate()

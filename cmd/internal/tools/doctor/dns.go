@@ -14,6 +14,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/internal/tools/hostdns"
 )
@@ -134,7 +135,7 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 		}
 		out = warn(remedy, "the agent does not find all recursors: %s", shortList(missing))
 	} else {
-		out = evaluateRecursorFile(c.settings, c.stat("config", "recursor_file_error"))
+		out = evaluateRecursorFile(c.settings, c.stats().Text(stats.RecursorFileError))
 	}
 	if len(all) == 0 && isOnlyNameserver(new(hostdns.Host), c.settings) {
 		return fail("set recursors to the resolvers of your network, and reload",
@@ -237,56 +238,60 @@ func evaluateRecursors(all []string, results []lookup) []Finding {
 
 // checkSecondaries reports whether the secondary DNS servers are up to date. Only the leader polls them.
 func checkSecondaries(_ context.Context, c *agentInfo) []Finding {
-	return evaluateSecondaries(c.self.Stats["dns_zone"], c.stat("consul", "leader") == "true", c.stat("consul", "leader_addr"))
+	return evaluateSecondaries(c.stats(), c.stats().Flag(stats.IsLeader), c.stats().Text(stats.LeaderAddr))
 }
 
-func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) []Finding {
+func evaluateSecondaries(info stats.Values, isLeader bool, leader string) []Finding {
 	var out []Finding
-	if keys := stats["settings_differ"]; keys != "" {
+	if keys := info.Text(stats.SettingsDiffer); keys != "" {
 		out = warn("give all servers the same values, and reload those that differ from the leader", "this server refuses zone transfers, because its settings differ from the leader's: %s", keys)
 	}
-	if records := stats["records_left_out"]; records != "" {
+	if records := info.Text(stats.RecordsLeftOut); records != "" {
 		out = append(out, warn("split a service that has too many instances, or use its tags; delete a malformed record with nsupdate",
 			"secondaries lack records: %s", records)...)
 	}
-	if names := stats["names_left_out"]; names != "" {
+	if names := info.Text(stats.NamesLeftOut); names != "" {
 		out = append(out, ok("transfers leave out names that nobody can ask for: %s", names)...)
 	}
 	var late, fine, signers []string
-	for _, name := range slices.Sorted(maps.Keys(stats)) {
-		text := strings.TrimPrefix(name, "secondary ")
-		switch state := stats[name]; {
-		case text == name:
-		case strings.HasPrefix(state, "signs, "):
-			signers = append(signers, text)
-		case strings.HasSuffix(state, ", up to date"):
-			fine = append(fine, text+" ("+strings.TrimSuffix(state, ", up to date")+")")
+	secondaries := info.List(stats.Secondaries)
+	for _, name := range slices.Sorted(maps.Keys(secondaries)) {
+		state := secondaries[name]
+		serial, upToDate := strings.CutSuffix(state, stats.UpToDateSuffix)
+
+		switch {
+		case strings.HasPrefix(state, stats.SignsPrefix):
+			signers = append(signers, name)
+		case upToDate:
+			fine = append(fine, name+" ("+serial+")")
 		default:
-			late = append(late, text+" ("+state+")")
+			late = append(late, name+" ("+state+")")
 		}
 	}
+
+	serial := info.Text(stats.ZoneSerial)
 	if len(signers) > 0 {
-		out = append(out, ok("notified of serial %s, but they sign and count their own: %s", stats["serial"], shortList(signers))...)
+		out = append(out, ok("notified of serial %s, but they sign and count their own: %s", serial, shortList(signers))...)
 	}
 	switch {
 	case len(late) > 0:
 		out = append(out, warn("see that server's log. It must accept NOTIFY from the leader, and be able to copy the zone from every server",
 			"not up to date: %s", shortList(late))...)
 	case len(fine) > 0:
-		out = append(out, ok("serial %s; up to date: %s", stats["serial"], shortList(fine))...)
-	case len(out) == 0 && stats["serial"] == "":
+		out = append(out, ok("serial %s; up to date: %s", serial, shortList(fine))...)
+	case len(out) == 0 && serial == "":
 		return ok("this agent provides no copies of the zones")
 	case len(out) == 0 && !isLeader:
-		return ok("serial %s; run doctor on the leader, %s, to see the secondaries", stats["serial"], leader)
+		return ok("serial %s; run doctor on the leader, %s, to see the secondaries", serial, leader)
 	case len(out) == 0:
-		return ok("serial %s; none are listed", stats["serial"])
+		return ok("serial %s; none are listed", serial)
 	}
 	return out
 }
 
 // checkDNSSEC reports nothing while the zones are not signed.
 func checkDNSSEC(ctx context.Context, c *agentInfo) (out []Finding) {
-	if records := c.stat("dnssec", "not_confirmed"); records != "" {
+	if records := c.stats().Text(stats.NotConfirmed); records != "" {
 		out = warn("give the servers the same dns_records, domain, alt_domain and reverse_networks as this agent, and reload them. With ACLs, let the DNS token read all nodes of the service",
 			"the servers have other records and do not sign these, so validating resolvers reject them: %s", records)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 )
 
 func TestEvaluateLookups(t *testing.T) {
@@ -69,7 +70,7 @@ func TestSecondaries(t *testing.T) {
 		{map[string]string{"serial": "7", "records_left_out": "big has 2000 SRV records"}, false, Warn, "secondaries lack records: big has 2000"},
 		{map[string]string{"serial": "7", "names_left_out": "x is too long"}, false, OK, "nobody can ask for: x is too long"},
 	} {
-		found := evaluateSecondaries(tt.stats, tt.leads, "10.0.0.1:8300")
+		found := evaluateSecondaries(stats.Values{"dns_zone": tt.stats}, tt.leads, "10.0.0.1:8300")
 		if len(found) != 1 || found[0].Level != tt.level || !strings.Contains(found[0].Text, tt.says) {
 			t.Errorf("%v: %v", tt.stats, found)
 		}

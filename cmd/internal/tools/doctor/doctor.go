@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/stats"
 )
 
 // Level says how bad a finding is.
@@ -113,7 +114,7 @@ func needsAgent(c *agentInfo) string {
 }
 
 func needsActiveServer(c *agentInfo) string {
-	if c.stat("differences", "withdrawn") == "true" {
+	if c.stats().Flag(stats.Withdrawn) {
 		return "this server has withdrawn: see copies"
 	}
 	return ""

@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
@@ -243,15 +244,16 @@ type tlsPort struct {
 
 func checkCertificates(_ context.Context, c *agentInfo) []Finding {
 	server, https, dns := tlsPort{name: "server port"}, tlsPort{name: "https"}, tlsPort{name: "dns"}
-	server.renews, server.renewalErr = c.enrolled(), c.stat("tls", "renewal_error")
+	server.renews = c.enrolled()
+	server.renewalErr = c.stats().Text(stats.RenewalError)
 	for _, d := range []struct {
 		*tlsPort
-		stat string
-	}{{&server, "server_port"}, {&https, "https"}, {&dns, "dns"}} {
-		d.notBefore = c.stat("tls", d.stat+"_not_before")
-		if text := c.stat("tls", d.stat+"_expires"); text != "" {
-			at, err := time.Parse(time.RFC3339, text)
-			if err != nil {
+		port stats.Port
+	}{{&server, stats.ServerPort}, {&https, stats.HTTPSPort}, {&dns, stats.DNSPort}} {
+		d.notBefore = c.stats().Text(d.port.NotBefore())
+		if text := c.stats().Text(d.port.Expires()); text != "" {
+			at, valid := c.stats().Time(d.port.Expires())
+			if !valid {
 				return fail("", "%s: the agent reports %q as the expiry of its certificate", d.name, text)
 			}
 			d.inUseExpiry = at

@@ -9,11 +9,12 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 )
 
 // checkHolds reports the holds that revoked hosts have left. It reports nothing if there are none.
 func checkHolds(ctx context.Context, c *agentInfo) []Finding {
-	if c.self == nil || c.self.Stats["acl"] == nil || c.stat("consul", "leader_addr") == "" { // hosts have ACLs; other checks report the rest
+	if !c.stats().Has(stats.ACLGroup) || c.stats().Text(stats.LeaderAddr) == "" { // hosts have ACLs; other checks report the rest
 		return nil
 	}
 	holds, err := c.Agent.Holds(ctx, client.Query{Stale: true})

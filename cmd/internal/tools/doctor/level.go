@@ -3,13 +3,14 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strconv"
+
+	"muster/catalog/stats"
 )
 
 // levelFacts describes what keeps the cluster's level from rising.
 type levelFacts struct {
-	stats   map[string]string // the group catalog
-	setting int               // max_level in this agent's files; 0 if they lack it
+	info    stats.Values
+	setting int // max_level in this agent's files; 0 if they lack it
 	server  bool
 	newest  int // the level of the agent's release; 0 if it is not known
 }
@@ -20,8 +21,8 @@ func (f levelFacts) evaluate() []Finding {
 
 // evaluateSetting warns if this agent's max_level does not do what it says.
 func (f levelFacts) evaluateSetting() []Finding {
-	level, _ := strconv.Atoi(f.stats["level"]) // only servers know it
-	kept := f.stats["max_level"] != ""
+	level, _ := f.info.Int(stats.Level) // only servers know it
+	kept := f.info.Text(stats.MaxLevel) != ""
 
 	switch {
 	case f.setting == 0:
@@ -41,19 +42,19 @@ func (f levelFacts) evaluateSetting() []Finding {
 }
 
 func (f levelFacts) evaluateLimit() []Finding {
-	kept := f.stats["max_level"]
+	kept := f.info.Text(stats.MaxLevel)
 	if kept == "" {
 		return nil
 	}
 
-	newest := f.stats["newest_level"]
+	newest := f.info.Text(stats.NewestLevel)
 	remedy := fmt.Sprintf("when you need no way back, set max_level to %s on the servers, and reload them", newest)
 
 	return warn(remedy, "max_level keeps the cluster at level %s, without the features of level %s", kept, newest)
 }
 
 func (f levelFacts) evaluateWait() []Finding {
-	servers := f.stats["level_waits_for"]
+	servers := f.info.Text(stats.LevelWaitsFor)
 	if servers == "" {
 		return nil
 	}

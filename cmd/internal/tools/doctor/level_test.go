@@ -27,7 +27,8 @@ func TestLevelAndSize(t *testing.T) {
 			stats[pair[0]] = pair[1]
 		}
 
-		return levelFacts{stats: stats, setting: setting, server: server, newest: 7}.evaluate()
+		info := map[string]map[string]string{"catalog": stats}
+		return levelFacts{info: info, setting: setting, server: server, newest: 7}.evaluate()
 	}
 	onServer := func(setting int, stats ...string) []Finding { return level(true, setting, stats) }
 	onClient := func(setting int, stats ...string) []Finding { return level(false, setting, stats) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/stats"
 	"muster/cmd/internal/bridges"
 )
 
@@ -17,11 +18,7 @@ func checkListeners(_ context.Context, c *agentInfo) []Finding {
 
 // missingListeners returns why the agent does not listen, by "PROTOCOL ADDRESS" or "KEY TEMPLATE".
 func (c *agentInfo) missingListeners() map[string]string {
-	if c.self == nil {
-		return nil
-	}
-
-	return c.self.Stats["not_listening"]
+	return c.stats().List(stats.NotListening)
 }
 
 // lacksListener reports whether the agent says that it does not listen on "ip:port".

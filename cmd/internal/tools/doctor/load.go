@@ -3,25 +3,25 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"muster/catalog/admission"
+	"muster/catalog/stats"
 )
 
 // checkStorage compares the stored data with its limit. Only servers know the size of the keys.
 func checkStorage(_ context.Context, c *agentInfo) (out []Finding) {
-	limit, _ := strconv.ParseUint(c.stat("storage", "limit"), 10, 64)
+	limit, _ := c.stats().Uint(stats.StorageLimit)
 	if limit == 0 {
 		return skip("no server states a limit")
 	}
 	const remedy = "delete what is not needed, give the servers more memory, or raise " + admission.LimitKey + " on them"
 	var sizes []string
-	for _, kind := range []string{"keys", "services"} {
-		used, err := strconv.ParseUint(c.stat("storage", kind), 10, 64)
-		text := fmt.Sprintf("%s take %s of %s", kind, formatSize(used), formatSize(limit))
+	for _, kind := range []stats.Uint{stats.StoredKeys, stats.StoredServices} {
+		used, known := c.stats().Uint(kind)
+		text := fmt.Sprintf("%s take %s of %s", stats.Name(kind), formatSize(used), formatSize(limit))
 		switch {
-		case err != nil:
+		case !known:
 		case used >= limit:
 			out = append(out, fail(remedy, "%s, so more are refused", text)...)
 		case used >= limit/4*3:
@@ -38,14 +38,18 @@ func checkStorage(_ context.Context, c *agentInfo) (out []Finding) {
 
 // checkCallers names the programs that have asked the most of this agent within the last minute.
 func checkCallers(_ context.Context, c *agentInfo) []Finding {
+	info := c.stats()
+
 	var heaviest []string
-	for n := 1; c.stat("callers", strconv.Itoa(n)) != ""; n++ {
-		heaviest = append(heaviest, c.stat("callers", strconv.Itoa(n)))
+	for rank := 1; info.Text(stats.Caller(rank)) != ""; rank++ {
+		heaviest = append(heaviest, info.Text(stats.Caller(rank)))
 	}
-	switch refused := c.stat("callers", "refused"); {
-	case refused == "":
+
+	refused, counted := info.Int(stats.CallersRefused)
+	switch {
+	case !counted:
 		return skip("this agent's version does not count them")
-	case refused != "0":
+	case refused > 0:
 		return warn("repair or stop that program. `muster acl token read -id ACCESSOR` describes a token", "requests were refused. The heaviest: %s", strings.Join(heaviest, "; "))
 	case len(heaviest) > 0:
 		return ok("the heaviest: %s", strings.Join(heaviest, "; "))

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 	"muster/consensus/gossip"
 )
@@ -123,7 +124,7 @@ func checkVersions(ctx context.Context, c *agentInfo) []Finding {
 
 	versions := evaluateVersions(members, c.self.Config.Own(), c.Version)
 
-	level := levelFacts{stats: c.self.Stats["catalog"], setting: c.settings.MaxLevel, server: c.settings.ServerMode}
+	level := levelFacts{info: c.stats(), setting: c.settings.MaxLevel, server: c.settings.ServerMode}
 	if c.self.Config.Own() == c.Version {
 		level.newest = catalog.Level
 	}
@@ -191,11 +192,11 @@ func evaluateDatacenters(others map[string]api.OtherDatacenter) []Finding {
 
 // checkConnections explains, from the agent's last errors, why it cannot reach the others.
 func checkConnections(_ context.Context, c *agentInfo) []Finding {
-	join, feed := c.stat("serf_lan", "join_error"), c.stat("view", "error")
-	if found := evaluateWrongDatacenter(c.stat("serf_lan", "refused_server"), c.stat("serf_lan", "refused_client"), feed); found != nil && join == "" {
+	join, feed := c.stats().Text(stats.LAN.JoinError()), c.stats().Text(stats.FeedError)
+	if found := evaluateWrongDatacenter(c.stats().Text(stats.LAN.RefusedServer()), c.stats().Text(stats.LAN.RefusedClient()), feed); found != nil && join == "" {
 		return found
 	}
-	return evaluateConnections(join, feed, len(c.self.Stats["tls"]) > 0)
+	return evaluateConnections(join, feed, c.stats().Has(stats.TLSGroup))
 }
 
 // evaluateWrongDatacenter reports agents whose datacenter differs from that of their peers. This happens when an agent
@@ -298,7 +299,7 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 		})
 		f.dialled += len(f.unreachable)
 	}
-	f.uptime, _ = time.ParseDuration(c.stat("runtime", "uptime")) // 0 if unknown, which suppresses the warning about UDP
+	f.uptime, _ = c.stats().Duration(stats.Uptime) // 0 if unknown, which suppresses the warning about UDP
 	return f.evaluate()
 }
 

@@ -23,7 +23,7 @@ func TestEvaluateReload(t *testing.T) {
 		{stats{"mistakes": "0", "changed_files": "a.json", "next_mistake": "a.json:1:2"}, Fail, "a.json:1:2"},
 		{stats{"mistakes": "2", "first_mistake": "a.json:1:2"}, Fail, "2 mistakes: a.json:1:2"},
 	} {
-		if got := evaluateReload(c.stats); len(got) != 1 || got[0].Level != c.level || !strings.Contains(got[0].Text, c.text) {
+		if got := evaluateReload(map[string]stats{"config": c.stats}); len(got) != 1 || got[0].Level != c.level || !strings.Contains(got[0].Text, c.text) {
 			t.Errorf("%v: %v, want %s %s", c.stats, got, c.level, c.text)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/archive"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 )
 
@@ -33,8 +34,8 @@ type quorumFacts struct {
 func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 	f := quorumFacts{
 		expect: c.settings.BootstrapExpect, dev: c.settings.DevMode,
-		stalled: c.stat("raft", "disk_stalled") == "true", failure: c.stat("raft", "failure"),
-		full: c.stat("raft", "disk_full"),
+		stalled: c.stats().Flag(stats.DiskStalled), failure: c.stats().Text(stats.RaftFailure),
+		full: c.stats().Text(stats.DiskFull),
 	}
 	var err error
 	if f.leader, err = c.Agent.Leader(ctx); err != nil {
@@ -195,25 +196,26 @@ const rejoinRemedy = "may hold acknowledged writes that the others lack. Export 
 	"Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
 
 func checkCopies(_ context.Context, c *agentInfo) []Finding {
-	return evaluateCopies(c.self.Stats["differences"])
+	return evaluateCopies(c.stats())
 }
 
 // evaluateCopies reports what the agent found when it compared its data with that of the servers.
-func evaluateCopies(stats map[string]string) []Finding {
+func evaluateCopies(info stats.Values) []Finding {
 	const remedy = "run `muster doctor` on the servers. A server may have been started from an old copy of its data directory, and have lost writes"
-	age, err := time.ParseDuration(stats["last_copy_age"])
+	age, hasDiffered := info.Duration(stats.LastDifferingAge)
 	switch {
-	case stats == nil:
+	case !info.Has(stats.DifferencesGroup):
 		return skip("this version of the agent does not compare its data")
-	case stats["withdrawn"] == "true":
-		return fail("this server "+rejoinRemedy, "%s", stats["server"])
-	case stats["server"] != "":
+	case info.Flag(stats.Withdrawn):
+		return fail("this server "+rejoinRemedy, "%s", info.Text(stats.DifferingServer))
+	case info.Text(stats.DifferingServer) != "":
 		return fail("compare the servers with `muster kv export -stale` on each, and choose the data to keep. If that is the data of the others: this server "+rejoinRemedy,
-			"this server still takes part, but %s", stats["server"])
-	case stats["copy"] != "":
-		return fail(remedy, "a copy of the catalog differs from its server's and waits to be reloaded: %s", stats["copy"])
-	case err == nil && age < recentDifference:
-		return warn(remedy, "the copy of the catalog of %s differed from its server's %s ago, and was reloaded (%s in all since the start)", stats["last_copy"], age, stats["copies"])
+			"this server still takes part, but %s", info.Text(stats.DifferingServer))
+	case info.Text(stats.DifferingCopy) != "":
+		return fail(remedy, "a copy of the catalog differs from its server's and waits to be reloaded: %s", info.Text(stats.DifferingCopy))
+	case hasDiffered && age < recentDifference:
+		return warn(remedy, "the copy of the catalog of %s differed from its server's %s ago, and was reloaded (%s in all since the start)",
+			info.Text(stats.LastDiffering), age, info.Text(stats.DifferingCopies))
 	}
 	return ok("no difference from the data of the servers is known")
 }
@@ -233,12 +235,12 @@ type snapshotFacts struct {
 
 func checkSnapshots(_ context.Context, c *agentInfo) []Finding {
 	f := snapshotFacts{
-		server: c.settings.ServerMode, dev: c.settings.DevMode, isLeader: c.stat("consul", "leader") == "true",
+		server: c.settings.ServerMode, dev: c.settings.DevMode, isLeader: c.stats().Flag(stats.IsLeader),
 		remote: !c.local, dir: c.settings.SnapshotAgent.Directory,
 	}
 	f.interval, f.err = time.ParseDuration(c.settings.SnapshotAgent.Interval)
 	if f.interval > 0 && f.isLeader && c.local {
-		f.readNewest(c.stat("catalog", "index"))
+		f.readNewest(c.stats().Text(stats.CatalogIndex))
 	}
 	return f.evaluate(time.Now())
 }

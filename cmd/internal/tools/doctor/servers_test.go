@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/stats"
 )
 
 func TestEvaluateQuorum(t *testing.T) {
@@ -59,7 +60,7 @@ func TestEvaluateCopies(t *testing.T) {
 		{map[string]string{"copies": "2", "last_copy": "dc2", "last_copy_age": "5m0s"}, Warn, "dc2 differed"},
 		{map[string]string{"copies": "2", "last_copy": "dc2", "last_copy_age": "5h0m0s"}, OK, "no difference"},
 	} {
-		if got := evaluateCopies(tc.stats)[0]; got.Level != tc.level || !strings.Contains(got.String(), tc.says) {
+		if got := evaluateCopies(stats.Values{"differences": tc.stats})[0]; got.Level != tc.level || !strings.Contains(got.String(), tc.says) {
 			t.Errorf("%v: %s %v", tc.stats, got.Level, got)
 		}
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+
+	"muster/catalog/stats"
 )
 
 // checkUnsaved reports nothing while the agent has saved all changes to its registrations.
 func checkUnsaved(_ context.Context, c *agentInfo) []Finding {
-	if why := c.stat("agent", "unsaved"); why != "" {
+	if why := c.stats().Text(stats.Unsaved); why != "" {
 		return fail("repair the disk or free some space before the agent restarts. It then saves them",
 			"a restart would undo maintenance or deregistrations: %s", why)
 	}
@@ -17,10 +19,7 @@ func checkUnsaved(_ context.Context, c *agentInfo) []Finding {
 
 // checkLog reports nothing while log_file and syslog get their lines.
 func checkLog(_ context.Context, c *agentInfo) (out []Finding) {
-	if c.self == nil {
-		return nil
-	}
-	problems := c.self.Stats["log"]
+	problems := c.stats().List(stats.LogProblems)
 	for _, key := range slices.Sorted(maps.Keys(problems)) {
 		out = append(out, warn("correct that. The agent keeps trying", "%s: nothing is logged there: %s", key, problems[key])...)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/stats"
 )
 
 // Report is the output of "top -once -format json".
@@ -109,7 +110,7 @@ func (m *Model) Report() *Report {
 			FailedServers: append([]string{}, s.FailedServers...),
 			Term:          uint64(f.Term), LastIndex: uint64(f.LastIndex), Alive: int(f.Alive), Failed: int(f.Failed),
 			CatalogIndex: uint64(f.CatalogIndex), CatalogAge: f.BehindSeconds, CatalogBehind: uint64(f.BehindEntries),
-			HeaviestCaller: s.Self.Stats["callers"]["1"],
+			HeaviestCaller: s.stats().Text(stats.Caller(1)),
 		},
 		DNS:      ReportedDNS{ByRcode: map[string]float64{}},
 		Services: []ReportedHealth{}, FailingNodes: []ReportedHealth{},

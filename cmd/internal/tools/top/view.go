@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 )
 
@@ -206,11 +207,13 @@ func (s *Sample) agent() []segment {
 	return []segment{{terminal.OneLine(fmt.Sprintf("%s, %s in %s, %s", c.NodeName, role, c.Datacenter, c.Own())), title}}
 }
 
+func (s *Sample) stats() stats.Values { return s.Self.Stats }
+
 // leader returns the leader's name and address. An unknown name is replaced by the address. Both are empty if there is
 // no leader.
 func (s *Sample) leader() (name, address string) {
 	if !s.Metrics.NoLeader {
-		address = s.Self.Stats["consul"]["leader_addr"]
+		address = s.stats().Text(stats.LeaderAddr)
 	}
 	if address == "" || s.Raft == nil {
 		return address, address
@@ -277,12 +280,13 @@ func (s *Sample) catalog() []segment {
 
 // caller names the program that asks the most of the agent, if there is a heavy one.
 func (s *Sample) caller() []segment {
-	callers := s.Self.Stats["callers"]
-	p := segment{"heaviest caller: " + terminal.OneLine(callers["1"]), normal}
-	switch {
-	case callers["1"] == "":
+	heaviest := s.stats().Text(stats.Caller(1))
+	if heaviest == "" {
 		return nil
-	case callers["refused"] != "0":
+	}
+
+	p := segment{"heaviest caller: " + terminal.OneLine(heaviest), normal}
+	if refused, _ := s.stats().Int(stats.CallersRefused); refused > 0 {
 		p.style = caution
 	}
 	return []segment{p}

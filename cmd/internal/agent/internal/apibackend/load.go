@@ -3,15 +3,16 @@ package apibackend
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 )
 
-// storageStats gives bytes. A server adds its keys.
-func (rp *Reporter) storageStats() map[string]string {
+// addStorage gives bytes. A server adds its keys.
+func (rp *Reporter) addStorage(out stats.Values) {
 	stored := rp.Node.State.Snapshot().Stored()
-	return map[string]string{"services": strconv.Itoa(stored.Services), "limit": strconv.Itoa(rp.Admission.Limit())}
+	out.SetUint(stats.StoredServices, uint64(stored.Services))
+	out.SetUint(stats.StorageLimit, uint64(rp.Admission.Limit()))
 }
 
 // A caller is listed from one of these rates on, per second, or if it was refused. Monitoring such as `muster top` stays below them.
@@ -21,10 +22,10 @@ const (
 	listedBytes    = 1_000_000
 )
 
-// callerStats describes the heaviest callers under the keys "1" to "3". The key "refused" counts their refusals.
-func (rp *Reporter) callerStats() map[string]string {
+// addCallers describes the heaviest callers, and counts their refusals.
+func (rp *Reporter) addCallers(out stats.Values) {
 	uses, span := rp.Admission.Callers.Heaviest(listedCallers)
-	out, refused := map[string]string{}, 0
+	var listed, refused int
 	for _, u := range uses {
 		requests, bytes := float64(u.Requests)/span.Seconds(), float64(u.Bytes)/span.Seconds()
 		if requests < listedRequests && bytes < listedBytes && u.Refused == 0 {
@@ -35,11 +36,13 @@ func (rp *Reporter) callerStats() map[string]string {
 			token = "token " + u.Accessor
 		}
 		text := fmt.Sprintf("%s at %s with %s: %.0f requests and %.1f MB a second", cmp.Or(u.Address, "the agent"), u.Agent, token, requests, bytes/1e6)
-		if refused += u.Refused; u.Refused > 0 {
+		refused += u.Refused
+		if u.Refused > 0 {
 			text += fmt.Sprintf(", %d refused", u.Refused)
 		}
-		out[strconv.Itoa(len(out)+1)] = terminal.OneLine(text)
+
+		listed++
+		out.SetText(stats.Caller(listed), terminal.OneLine(text))
 	}
-	out["refused"] = strconv.Itoa(refused)
-	return out
+	out.SetInt(stats.CallersRefused, refused)
 }

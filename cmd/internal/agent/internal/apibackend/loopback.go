@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/state"
+	"muster/catalog/stats"
 	"muster/probes"
 )
 
@@ -21,7 +22,7 @@ func unreachableAt(runner *probes.Runner, n *catalog.Node, i *catalog.Instance) 
 }
 
 // addLoopbackOnly lists the results of [unreachableAt] for the healthy instances of a node.
-func addLoopbackOnly(stats map[string]string, runner *probes.Runner, snap *state.Snapshot, node string) {
+func addLoopbackOnly(out stats.Values, runner *probes.Runner, snap *state.Snapshot, node string) {
 	var all []string
 	n := snap.Node(node)
 	for _, i := range snap.InstancesOn(node) {
@@ -30,6 +31,6 @@ func addLoopbackOnly(stats map[string]string, runner *probes.Runner, snap *state
 		}
 	}
 	if len(all) > 0 {
-		stats["loopback_only"] = firstOf(slices.Compact(slices.Sorted(slices.Values(all))))
+		out.SetText(stats.LoopbackOnly, firstOf(slices.Compact(slices.Sorted(slices.Values(all)))))
 	}
 }

@@ -2,11 +2,11 @@ package apibackend
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"muster/catalog/httpapi"
+	"muster/catalog/stats"
 	"muster/catalog/view"
 	"muster/consensus/aclcopy"
 	"muster/consensus/divergence"
@@ -17,7 +17,7 @@ import (
 
 // RoleReporter gathers what only a server or only a client has.
 type RoleReporter interface {
-	addStats(groups map[string]map[string]string)
+	addStats(stats.Values)
 	updateGauges(*metrics.Registry)
 	// verdictsPausedFor returns how long this agent, as the leader, has declared no node dead. It is 0 without a pause.
 	verdictsPausedFor() time.Duration
@@ -28,14 +28,15 @@ type RoleReporter interface {
 // ClientReporter is the [RoleReporter] of a client.
 type ClientReporter struct{ View *view.View }
 
-func (rp ClientReporter) addStats(out map[string]map[string]string) {
+func (rp ClientReporter) addStats(out stats.Values) {
 	s := rp.View.Status()
-	out["view"] = map[string]string{
-		"server": s.Server, "connected": strconv.FormatBool(s.Connected),
-		"from_disk": strconv.FormatBool(s.FromDisk), "resyncs": strconv.FormatUint(s.Resyncs, 10),
-	}
+	out.SetText(stats.FeedServer, s.Server)
+	out.SetFlag(stats.FeedConnected, s.Connected)
+	out.SetFlag(stats.FromDisk, s.FromDisk)
+	out.SetUint(stats.Resyncs, s.Resyncs)
+
 	if s.Trouble != nil {
-		out["view"]["error"] = s.Trouble.Error()
+		out.SetText(stats.FeedError, s.Trouble.Error())
 	}
 }
 
@@ -53,15 +54,20 @@ type ServerReporter struct {
 	Copier     *aclcopy.Copier // nil: ACLs are off
 }
 
-func (rp *ServerReporter) addStats(out map[string]map[string]string) {
-	replica, snap := rp.Operator.Replica, rp.Operator.Node.Snapshot()
-	out["raft"], out["dns_zone"] = replica.Stats(), rp.zoneStats()
-	out["catalog"]["level"] = strconv.Itoa(snap.Level()) // a release that lacks the level cannot start with this data
-	out["storage"]["keys"] = strconv.Itoa(snap.Stored().Keys)
-	out["differences"]["withdrawn"] = strconv.FormatBool(replica.Diverged() != nil)
+func (rp *ServerReporter) addStats(out stats.Values) {
+	replica := rp.Operator.Replica
+	out.AddGroup(stats.RaftGroup, replica.Stats())
+
+	snap := rp.Operator.Node.Snapshot()
+	out.SetInt(stats.Level, snap.Level()) // a release that lacks the level cannot start with this data
+	out.SetUint(stats.StoredKeys, uint64(snap.Stored().Keys))
+
+	out.SetFlag(stats.Withdrawn, replica.Diverged() != nil)
 	if how := rp.Comparison.Difference(); how != "" {
-		out["differences"]["server"] = how
+		out.SetText(stats.DifferingServer, how)
 	}
+
+	rp.addZones(out)
 }
 
 func (rp *ServerReporter) updateGauges(m *metrics.Registry) {
@@ -88,36 +94,42 @@ func (rp *ServerReporter) verdictsPausedFor() time.Duration {
 
 func (rp *ServerReporter) localView() *view.View { return nil }
 
-// zoneStats describes the DNS zones and their secondaries.
-func (rp *ServerReporter) zoneStats() map[string]string {
-	out := map[string]string{}
+// addZones describes the DNS zones and their secondaries.
+func (rp *ServerReporter) addZones(out stats.Values) {
+	out.AddGroup(stats.ZoneGroup, nil)
 	if serial, ok := rp.Operator.Node.State.Snapshot().ZoneSerial(); ok {
-		out["serial"] = strconv.FormatUint(uint64(serial), 10)
+		out.SetUint(stats.ZoneSerial, uint64(serial))
 	}
 	if keys := rp.Transfer.Differing(); len(keys) > 0 {
-		out["settings_differ"] = strings.Join(keys, ", ")
+		out.SetText(stats.SettingsDiffer, strings.Join(keys, ", "))
 	}
+
 	omissions := rp.Transfer.Omissions()
-	for key, list := range map[string][]resolve.Omission{"records_left_out": omissions.Records, "names_left_out": omissions.Names} {
-		if len(list) > 0 {
-			texts := make([]string, len(list))
-			for i, o := range list {
-				texts[i] = o.String()
-			}
-			out[key] = firstOf(texts)
-		}
-	}
+	addOmissions(out, stats.RecordsLeftOut, omissions.Records)
+	addOmissions(out, stats.NamesLeftOut, omissions.Names)
+
 	for _, s := range rp.Transfer.Secondaries() {
-		text := fmt.Sprintf("serial %d, up to date", s.Serial)
+		text := fmt.Sprintf("serial %d%s", s.Serial, stats.UpToDateSuffix)
 		switch {
 		case s.Err != nil:
 			text = "error: " + s.Err.Error()
 		case s.Signs && s.Lag == 0:
-			text = fmt.Sprintf("signs, notified of serial %d", s.Serial)
+			text = fmt.Sprintf("%snotified of serial %d", stats.SignsPrefix, s.Serial)
 		case s.Lag > 0:
-			text = fmt.Sprintf("serial %d, behind for %s", s.Serial, time.Duration(s.Lag*float64(time.Second)).Round(time.Millisecond))
+			lag := time.Duration(s.Lag * float64(time.Second))
+			text = fmt.Sprintf("serial %d, behind for %s", s.Serial, lag.Round(time.Millisecond))
 		}
-		out["secondary "+s.Address+" "+s.Zone] = text
+		out.SetText(stats.Secondaries.Item(s.Address+" "+s.Zone), text)
 	}
-	return out
+}
+
+func addOmissions(out stats.Values, key stats.Text, list []resolve.Omission) {
+	var texts []string
+	for _, o := range list {
+		texts = append(texts, o.String())
+	}
+
+	if len(texts) > 0 {
+		out.SetText(key, firstOf(texts))
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/local"
 	"muster/catalog/state"
+	"muster/catalog/stats"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
@@ -53,137 +53,173 @@ type Reporter struct {
 	Listeners            *listeners.Keeper
 }
 
-// Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
-func (rp *Reporter) Stats() map[string]map[string]string {
-	cfg := rp.Node.Config()
-	index := rp.Node.State.Applied()
-	out := map[string]map[string]string{
-		"agent": {
-			"services": strconv.Itoa(len(rp.Store.Instances())),
-			"checks":   strconv.Itoa(len(rp.Store.Checks())),
-		},
-		"build": {"version": rp.Build.Version, "revision": rp.Build.Revision, "built": rp.Build.Date},
-		"consul": { // the group name that tools expect
-			"server":            strconv.FormatBool(cfg.Server),
-			"bootstrap":         strconv.FormatBool(cfg.Bootstrap),
-			"leader":            strconv.FormatBool(rp.Node.IsLeader()),
-			"leader_addr":       rp.Forwarder.Leader(),
-			"known_datacenters": strconv.Itoa(len(rp.Node.Datacenters())),
-		},
-		"catalog": {
-			"index": strconv.FormatUint(index, 10),
-			"ready": strconv.FormatBool(rp.Node.Ready()),
-			"age":   rp.Node.Age().Round(time.Millisecond).String(),
-		},
-		"address":     rp.addressStats(),
-		"config":      rp.Files.Stats(),
-		"callers":     rp.callerStats(),
-		"storage":     rp.storageStats(),
-		"differences": rp.differenceStats(),
-		"serf_lan":    memberStats(rp.Node.LAN),
-		"runtime": {
-			"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(),
-			"cpu_count": strconv.Itoa(runtime.NumCPU()), "goroutines": strconv.Itoa(runtime.NumGoroutine()),
-			"uptime": time.Since(rp.Started).Round(time.Second).String(),
-		},
-	}
+// Stats returns the figures of `muster info`. They use Consul's names where those exist.
+func (rp *Reporter) Stats() stats.Values {
+	out := stats.Values{}
+
+	rp.addProcess(out)
+	rp.addAddress(out)
+	rp.addRegistrations(out)
+	rp.addCluster(out)
+	rp.addCatalog(out)
+	rp.addDifferences(out)
+	rp.addStorage(out)
+	rp.addCallers(out)
+	rp.addDNS(out)
+	rp.addCertificates(out)
+	rp.addTokens(out)
+	rp.Files.AddStats(out)
 	rp.Role.addStats(out)
-	if kept := rp.Node.KeptLevel(); kept > 0 {
-		out["catalog"]["max_level"] = strconv.Itoa(kept)
-		out["catalog"]["newest_level"] = strconv.Itoa(catalog.Level)
+
+	return out
+}
+
+func (rp *Reporter) addProcess(out stats.Values) {
+	out.SetText(stats.Version, rp.Build.Version)
+	out.SetText(stats.Revision, rp.Build.Revision)
+	out.SetText(stats.Built, rp.Build.Date)
+
+	out.SetText(stats.Arch, runtime.GOARCH)
+	out.SetText(stats.OS, runtime.GOOS)
+	out.SetText(stats.GoVersion, runtime.Version())
+	out.SetInt(stats.CPUs, runtime.NumCPU())
+	out.SetInt(stats.Goroutines, runtime.NumGoroutine())
+	out.SetDuration(stats.Uptime, time.Since(rp.Started).Round(time.Second))
+
+	out.SetList(stats.LogProblems, rp.LogCopies.Problems())
+	out.SetList(stats.NotListening, rp.Listeners.Missing())
+}
+
+// addAddress says which address the agent has in the cluster and why, or why it has none.
+func (rp *Reporter) addAddress(out stats.Values) {
+	why := rp.MissingAddress()
+	cfg := rp.Node.Config()
+
+	switch {
+	case why != "":
+		out.SetText(stats.AddressMissing, why)
+		out.SetFlag(stats.WaitsForAddress, cfg.Waits())
+	case cfg.AddrChoice != nil && cfg.AddrChoice.Addr.IsValid():
+		out.SetText(stats.Address, cfg.AddrChoice.Addr.String())
+		out.SetText(stats.AddressReason, cfg.AddrChoice.Why)
+	default:
+		out.SetText(stats.Address, cfg.AdvertiseAddr.String())
 	}
-	if servers := rp.Node.LevelWaitsFor(); len(servers) > 0 {
-		out["catalog"]["level_waits_for"] = strings.Join(servers, ", ")
-	}
-	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
-	addLoopbackOnly(out["agent"], rp.Probes, rp.Node.State.Snapshot(), cfg.NodeName)
+}
+
+func (rp *Reporter) addRegistrations(out stats.Values) {
+	out.SetInt(stats.Services, len(rp.Store.Instances()))
+	out.SetInt(stats.Checks, len(rp.Store.Checks()))
 	if n := len(rp.Store.TagChecks()); n > 0 {
-		out["agent"]["tag_checks"] = strconv.Itoa(n)
+		out.SetInt(stats.TagChecks, n)
 	}
+
 	if err := rp.Store.Unsaved(); err != nil {
-		out["agent"]["unsaved"] = err.Error()
+		out.SetText(stats.Unsaved, err.Error())
 	}
-	if problems := rp.LogCopies.Problems(); len(problems) > 0 {
-		out["log"] = problems
-	}
-	if missing := rp.Listeners.Missing(); len(missing) > 0 {
-		out["not_listening"] = missing
-	}
-	if n := rp.excluded(); n > 0 {
-		out["catalog"]["uncommitted"] = strconv.Itoa(n)
+	addLoopbackOnly(out, rp.Probes, rp.Node.State.Snapshot(), rp.Node.Config().NodeName)
+}
+
+func (rp *Reporter) addCluster(out stats.Values) {
+	cfg := rp.Node.Config()
+	out.SetFlag(stats.IsServer, cfg.Server)
+	out.SetFlag(stats.Bootstrap, cfg.Bootstrap)
+	out.SetFlag(stats.IsLeader, rp.Node.IsLeader())
+	out.SetText(stats.LeaderAddr, rp.Forwarder.Leader())
+	out.SetInt(stats.KnownDatacenters, len(rp.Node.Datacenters()))
+
+	addMembers(out, stats.LAN, rp.Node.LAN)
+	if rp.Node.WAN != nil {
+		addMembers(out, stats.WAN, rp.Node.WAN)
 	}
 	if paused := rp.Role.verdictsPausedFor(); paused > 0 {
-		out["serf_lan"]["verdicts_paused"] = paused.Round(time.Millisecond).String()
+		out.SetDuration(stats.VerdictsPaused, paused.Round(time.Millisecond))
 	}
-	if rp.DNS != nil {
-		if err := rp.DNS.Recursors().HostsFileError(); err != nil {
-			out["config"]["hosts_file_error"] = err.Error()
-		}
-		if err := rp.DNS.Recursors().FileError(); err != nil {
-			out["config"]["recursor_file_error"] = err.Error()
-		}
-		if records := rp.DNS.NotConfirmed(); len(records) > 0 {
-			out["dnssec"] = map[string]string{"not_confirmed": firstOf(records)}
-		}
-	}
-	if rp.Enforcer != nil {
-		out["acl"] = rp.Enforcer.Stats(rp.Node.State.Snapshot(), cfg.NodeName, rp.Syncer.Refusals())
-		rp.Enforcer.NoteGoneTokens(out["acl"], rp.Node.State.Snapshot(), cfg.NodeName, rp.Store.ServiceTokens())
-	}
-	if rp.Node.WAN != nil {
-		out["serf_wan"] = memberStats(rp.Node.WAN)
-	}
-	tls := map[string]string{}
-	for listener, store := range map[string]*certs.Store{"server_port": rp.Node.Certs, "https": rp.HTTPSCerts, "dns": rp.DNSCerts} {
-		if store != nil {
-			tls[listener+"_expires"] = store.Expiry().UTC().Format(time.RFC3339)
-			if store.Early() {
-				tls[listener+"_not_before"] = store.Start().UTC().Format(time.RFC3339)
-			}
-		}
-	}
-	if r := rp.Renewer; r != nil {
-		tls["renews"] = "true"
-		if err := rp.Node.Refusal.Err(); err != nil {
-			tls["refusal"] = err.Error()
-		}
-		if err := r.Failure(); err != nil {
-			tls["renewal_error"] = strings.ReplaceAll(err.Error(), "\n", "; ")
-		}
-	}
-	if clocks := rp.clockStats(); len(clocks) > 0 {
-		out["clocks"] = clocks
-	}
-	if len(tls) > 0 {
-		out["tls"] = tls
-	}
-	return out
-}
 
-// clockStats says how far the clock of each other server is ahead of this agent's, by name.
-func (rp *Reporter) clockStats() map[string]string {
-	out := map[string]string{}
 	for address, ahead := range rp.Node.Clock.Others() {
-		out[cmp.Or(rp.Node.ServerNamed(address), address)] = ahead.Round(time.Millisecond).String()
+		server := cmp.Or(rp.Node.ServerNamed(address), address)
+		out.SetDuration(stats.Clock(server), ahead.Round(time.Millisecond))
 	}
-	return out
 }
 
-// addressStats says which address the agent has in the cluster and why, or why it has none.
-func (rp *Reporter) addressStats() map[string]string {
-	if why := rp.MissingAddress(); why != "" {
-		return map[string]string{"missing": why, "waits": strconv.FormatBool(rp.Node.Config().Waits())}
+func (rp *Reporter) addCatalog(out stats.Values) {
+	out.SetUint(stats.CatalogIndex, rp.Node.State.Applied())
+	out.SetFlag(stats.CatalogReady, rp.Node.Ready())
+	out.SetDuration(stats.CatalogAge, rp.Node.Age().Round(time.Millisecond))
+
+	if kept := rp.Node.KeptLevel(); kept > 0 {
+		out.SetInt(stats.MaxLevel, kept)
+		out.SetInt(stats.NewestLevel, catalog.Level)
+	}
+	if servers := rp.Node.LevelWaitsFor(); len(servers) > 0 {
+		out.SetText(stats.LevelWaitsFor, strings.Join(servers, ", "))
 	}
 
-	cfg := rp.Node.Config()
-	if choice := cfg.AddrChoice; choice != nil && choice.Addr.IsValid() {
-		return map[string]string{"address": choice.Addr.String(), "reason": choice.Why}
+	if n := rp.excluded(); n > 0 {
+		out.SetInt(stats.Uncommitted, n)
 	}
-	return map[string]string{"address": cfg.AdvertiseAddr.String()}
+	addHoldsAndConflicts(out, rp.Node.State.Snapshot(), rp.Node.Config().NodeName)
+}
+
+func (rp *Reporter) addDNS(out stats.Values) {
+	if rp.DNS == nil {
+		return
+	}
+
+	if err := rp.DNS.Recursors().HostsFileError(); err != nil {
+		out.SetText(stats.HostsFileError, err.Error())
+	}
+	if err := rp.DNS.Recursors().FileError(); err != nil {
+		out.SetText(stats.RecursorFileError, err.Error())
+	}
+	if records := rp.DNS.NotConfirmed(); len(records) > 0 {
+		out.SetText(stats.NotConfirmed, firstOf(records))
+	}
+}
+
+func (rp *Reporter) addCertificates(out stats.Values) {
+	addCertificate(out, stats.ServerPort, rp.Node.Certs)
+	addCertificate(out, stats.HTTPSPort, rp.HTTPSCerts)
+	addCertificate(out, stats.DNSPort, rp.DNSCerts)
+
+	if rp.Renewer == nil {
+		return
+	}
+
+	out.SetFlag(stats.Renews, true)
+	if err := rp.Node.Refusal.Err(); err != nil {
+		out.SetText(stats.HostRefusal, err.Error())
+	}
+	if err := rp.Renewer.Failure(); err != nil {
+		out.SetText(stats.RenewalError, strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+}
+
+// addCertificate adds nothing if store is nil.
+func addCertificate(out stats.Values, port stats.Port, store *certs.Store) {
+	if store == nil {
+		return
+	}
+
+	out.SetTime(port.Expires(), store.Expiry())
+	if store.Early() {
+		out.SetTime(port.NotBefore(), store.Start())
+	}
+}
+
+func (rp *Reporter) addTokens(out stats.Values) {
+	if rp.Enforcer == nil {
+		return
+	}
+
+	snap := rp.Node.State.Snapshot()
+	node := rp.Node.Config().NodeName
+	rp.Enforcer.AddStats(out, snap, node, rp.Syncer.Refusals())
+	rp.Enforcer.AddGoneTokens(out, snap, node, rp.Store.ServiceTokens())
 }
 
 // addHoldsAndConflicts counts the held instances of a node, and names the conflicts of exclusive tags as the metrics do.
-func addHoldsAndConflicts(stats map[string]string, snap *state.Snapshot, node string) {
+func addHoldsAndConflicts(out stats.Values, snap *state.Snapshot, node string) {
 	held := 0
 	for _, i := range snap.InstancesOn(node) {
 		if snap.HoldCheck(node, i.ID) != nil {
@@ -191,14 +227,14 @@ func addHoldsAndConflicts(stats map[string]string, snap *state.Snapshot, node st
 		}
 	}
 	if held > 0 {
-		stats["held_here"] = strconv.Itoa(held)
+		out.SetInt(stats.HeldHere, held)
 	}
 	var conflicts []string
 	for _, c := range tagConflicts(snap) {
 		conflicts = append(conflicts, fmt.Sprintf("%s has %q of %s, and %s claims it too", c.Holder, c.Tag, c.Service, c.Rival))
 	}
 	if len(conflicts) > 0 {
-		stats["tag_conflicts"] = firstOf(conflicts)
+		out.SetText(stats.TagConflicts, firstOf(conflicts))
 	}
 }
 
@@ -220,9 +256,8 @@ func firstOf(texts []string) string {
 	return strings.Join(texts, "; ")
 }
 
-// differenceStats reports differences found in this agent's copies of catalogs.
-func (rp *Reporter) differenceStats() map[string]string {
-	out := map[string]string{}
+// addDifferences reports differences found in this agent's copies of catalogs.
+func (rp *Reporter) addDifferences(out stats.Values) {
 	var count uint64
 	var last time.Time
 	for i, dc := range rp.Node.Datacenters() {
@@ -234,16 +269,17 @@ func (rp *Reporter) differenceStats() map[string]string {
 			continue
 		}
 		s := v.Status()
-		if count += s.Differences; s.LastDifference.After(last) {
+		count += s.Differences
+		if s.LastDifference.After(last) {
 			last = s.LastDifference
-			out["last_copy"], out["last_copy_age"] = dc, time.Since(last).Round(time.Second).String()
+			out.SetText(stats.LastDiffering, dc)
+			out.SetDuration(stats.LastDifferingAge, time.Since(last).Round(time.Second))
 		}
 		if s.Difference != nil {
-			out["copy"] = fmt.Sprintf("%s: %v", dc, s.Difference)
+			out.SetText(stats.DifferingCopy, fmt.Sprintf("%s: %v", dc, s.Difference))
 		}
 	}
-	out["copies"] = strconv.FormatUint(count, 10)
-	return out
+	out.SetUint(stats.DifferingCopies, count)
 }
 
 // datacenters returns the state of the remote datacenters as this agent sees it, by name.
@@ -288,25 +324,26 @@ func datacenterState(dc string, members []gossip.Member, copied view.Status, sta
 	return out
 }
 
-func memberStats(p *gossip.Pool) map[string]string {
+func addMembers(out stats.Values, pool stats.Pool, p *gossip.Pool) {
 	count := map[gossip.Status]int{}
 	members := p.Members()
 	for _, m := range members {
 		count[m.Status]++
 	}
-	out := map[string]string{
-		"members": strconv.Itoa(len(members)), "alive": strconv.Itoa(count[gossip.Alive]),
-		"failed": strconv.Itoa(count[gossip.Failed]), "left": strconv.Itoa(count[gossip.Left]),
-	}
+
+	out.SetInt(pool.Members(), len(members))
+	out.SetInt(pool.Alive(), count[gossip.Alive])
+	out.SetInt(pool.Failed(), count[gossip.Failed])
+	out.SetInt(pool.Left(), count[gossip.Left])
+
 	if err := p.JoinError(); err != nil {
-		out["join_error"] = err.Error()
+		out.SetText(pool.JoinError(), err.Error())
 	}
 	if a := p.ForeignAgent(); a != nil {
-		kind := "refused_client"
+		key := pool.RefusedClient()
 		if a.Server {
-			kind = "refused_server"
+			key = pool.RefusedServer()
 		}
-		out[kind] = a.Reason
+		out.SetText(key, a.Reason)
 	}
-	return out
 }

@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/catalog/stats"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 )
@@ -60,8 +61,8 @@ func TestStatsOfHoldsAndConflicts(t *testing.T) {
 	}
 	const conflict = `a/db has "primary" of db, and b/db claims it too`
 	for node, want := range map[string]map[string]string{"a": {"held_here": "1", "tag_conflicts": conflict}, "b": {"tag_conflicts": conflict}} {
-		got := map[string]string{}
-		if addHoldsAndConflicts(got, s.Snapshot(), node); !maps.Equal(got, want) {
+		got := stats.Values{}
+		if addHoldsAndConflicts(got, s.Snapshot(), node); !maps.Equal(got["catalog"], want) {
 			t.Errorf("%s: %v, want %v", node, got, want)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"muster/catalog/pkg/decode"
 	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/stats"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
 )
@@ -155,21 +156,21 @@ func (s *Status) changes() (changed []string, err error) {
 	return changed, now.err
 }
 
-// Stats returns the group "config" of `muster info`. It looks at the files.
-func (s *Status) Stats() map[string]string {
+// AddStats describes the config files for `muster info`. It looks at the files.
+func (s *Status) AddStats(out stats.Values) {
 	m := s.last()
-	out := map[string]string{"mistakes": strconv.Itoa(len(m.texts))}
+	out.SetInt(stats.Mistakes, len(m.texts))
 	if len(m.texts) > 0 {
-		out["first_mistake"] = config.PlaceOf(m.first)
+		out.SetText(stats.FirstMistake, config.PlaceOf(m.first))
 	}
+
 	changed, err := s.changes()
 	if len(changed) > 0 {
-		out["changed_files"] = someOf(changed)
+		out.SetText(stats.ChangedFiles, someOf(changed))
 	}
 	if err != nil {
-		out["next_mistake"] = config.PlaceOf(config.FirstOf(err))
+		out.SetText(stats.NextMistake, config.PlaceOf(config.FirstOf(err)))
 	}
-	return out
 }
 
 // Summary says in a few words why the agent does not run with what the files say, or is "". It looks at the files.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/stats"
 	"muster/cmd/internal/config"
 )
 
@@ -37,7 +38,9 @@ func TestStatusQuotesNoValues(t *testing.T) {
 		_, err := o.Load(config.ReadFiles(o.Paths))
 		reloaded.Reloaded(err)
 		for _, s := range []*Status{reloaded, start()} {
-			for _, text := range []string{s.Stats()["first_mistake"], s.Stats()["next_mistake"], s.Summary(), s.Headline()} {
+			info := stats.Values{}
+			s.AddStats(info)
+			for _, text := range []string{info["config"]["first_mistake"], info["config"]["next_mistake"], s.Summary(), s.Headline()} {
 				if !strings.Contains(text, path+":1:") || strings.Contains(text, "hunter2") {
 					t.Errorf("%s: %q, want its place and no value", wrong, text)
 				}

@@ -1,0 +1,237 @@
+package stats
+
+import "strconv"
+
+// The agent's own registrations.
+const (
+	Services     Int  = "agent.services"
+	Checks       Int  = "agent.checks"
+	TagChecks    Int  = "agent.tag_checks"    // missing if there are none
+	LoopbackOnly Text = "agent.loopback_only" // addresses in DNS whose port is open only on loopback
+	Unsaved      Text = "agent.unsaved"       // why changes that are in effect are not on disk
+)
+
+// The program and its process.
+const (
+	BuildGroup    Group = "build"
+	Version       Text  = "build.version" // as Consul's tools expect it
+	MusterVersion Text  = "build.muster"
+	Revision      Text  = "build.revision"
+	Built         Text  = "build.built"
+
+	Arch       Text     = "runtime.arch"
+	OS         Text     = "runtime.os"
+	GoVersion  Text     = "runtime.version"
+	CPUs       Int      = "runtime.cpu_count"
+	Goroutines Int      = "runtime.goroutines"
+	Uptime     Duration = "runtime.uptime"
+)
+
+// The agent's place in the cluster. The group has the name that Consul's tools expect.
+const (
+	IsServer         Flag = "consul.server"
+	Bootstrap        Flag = "consul.bootstrap"
+	IsLeader         Flag = "consul.leader"
+	LeaderAddr       Text = "consul.leader_addr" // empty if no leader is known
+	KnownDatacenters Int  = "consul.known_datacenters"
+)
+
+// The agent's copy of the catalog.
+const (
+	CatalogIndex Uint     = "catalog.index"
+	CatalogReady Flag     = "catalog.ready"
+	CatalogAge   Duration = "catalog.age"
+	Uncommitted  Int      = "catalog.uncommitted" // instances that the overlay leaves out; missing if there are none
+	HeldHere     Int      = "catalog.held_here"   // missing if there are none
+	TagConflicts Text     = "catalog.tag_conflicts"
+
+	Level         Int  = "catalog.level"        // only on servers
+	MaxLevel      Int  = "catalog.max_level"    // only while that setting keeps the level from rising
+	NewestLevel   Int  = "catalog.newest_level" // comes with MaxLevel
+	LevelWaitsFor Text = "catalog.level_waits_for"
+)
+
+// A client's feed.
+const (
+	FeedServer    Text = "view.server"
+	FeedConnected Flag = "view.connected"
+	FeedError     Text = "view.error"
+	FromDisk      Flag = "view.from_disk" // no server has updated the saved copy yet
+	Resyncs       Uint = "view.resyncs"
+)
+
+// A server's part in raft. The group also has the figures of the raft library, such as term.
+const (
+	RaftGroup   Group = "raft"
+	DiskStalled Flag  = "raft.disk_stalled"
+	DiskFull    Text  = "raft.disk_full"
+	RaftFailure Text  = "raft.failure"
+)
+
+// Differences between the agent's data and that of the servers.
+const (
+	DifferencesGroup Group    = "differences"
+	DifferingCopies  Uint     = "differences.copies" // since the agent's start
+	DifferingCopy    Text     = "differences.copy"   // one that waits to be reloaded
+	LastDiffering    Text     = "differences.last_copy"
+	LastDifferingAge Duration = "differences.last_copy_age"
+	DifferingServer  Text     = "differences.server" // how this server's data differs
+	Withdrawn        Flag     = "differences.withdrawn"
+)
+
+// The agent's addresses.
+const (
+	Address         Text = "address.address"
+	AddressReason   Text = "address.reason"  // only if the agent has chosen it
+	AddressMissing  Text = "address.missing" // why it has none
+	WaitsForAddress Flag = "address.waits"
+
+	// NotListening says why the agent does not listen, by "PROTOCOL ADDRESS" or "KEY TEMPLATE".
+	NotListening List = "not_listening."
+)
+
+// The config files, and the files that they name.
+const (
+	Mistakes          Int  = "config.mistakes" // of the last start or reload
+	FirstMistake      Text = "config.first_mistake"
+	ChangedFiles      Text = "config.changed_files"
+	NextMistake       Text = "config.next_mistake" // what a reload would find
+	HostsFileError    Text = "config.hosts_file_error"
+	RecursorFileError Text = "config.recursor_file_error"
+
+	// LogProblems says why an output of the log gets nothing, by its config key.
+	LogProblems List = "log."
+)
+
+// Stored bytes, and the limit for each kind.
+const (
+	StoredServices Uint = "storage.services"
+	StoredKeys     Uint = "storage.keys" // only on servers
+	StorageLimit   Uint = "storage.limit"
+)
+
+// CallersRefused counts the refused requests of the heaviest callers.
+const CallersRefused Int = "callers.refused"
+
+// Caller returns the key that describes a heavy caller. The heaviest has rank 1.
+func Caller(rank int) Text { return Text("callers." + strconv.Itoa(rank)) }
+
+// Clocks says how far the clock of each other server is ahead of the agent's, by name.
+const Clocks List = "clocks."
+
+// Clock returns the key of one server in [Clocks].
+func Clock(server string) Duration { return Duration(Clocks.Item(server)) }
+
+// The DNS zones. Only servers report the group dns_zone.
+const (
+	ZoneGroup      Group = "dns_zone"
+	ZoneSerial     Uint  = "dns_zone.serial"
+	SettingsDiffer Text  = "dns_zone.settings_differ"
+	RecordsLeftOut Text  = "dns_zone.records_left_out"
+	NamesLeftOut   Text  = "dns_zone.names_left_out"
+	NotConfirmed   Text  = "dnssec.not_confirmed" // records of this agent that the servers do not sign
+
+	// Secondaries has the state of each secondary server, by "ADDRESS ZONE".
+	Secondaries List = "dns_zone.secondary "
+)
+
+// The parts of a state in [Secondaries] that tell its kind. Any other state means that the secondary is not up to date.
+const (
+	SignsPrefix    = "signs, "
+	UpToDateSuffix = ", up to date"
+)
+
+// VerdictsPaused is how long this leader has declared no node dead. It is missing without a pause.
+const VerdictsPaused Duration = "serf_lan.verdicts_paused"
+
+// Pool is the group of a gossip pool.
+type Pool string
+
+// The gossip pools.
+const (
+	LAN Pool = "serf_lan"
+	WAN Pool = "serf_wan"
+)
+
+// Members counts all members.
+func (p Pool) Members() Int { return Int(p + ".members") }
+
+// Alive counts the members that are alive.
+func (p Pool) Alive() Int { return Int(p + ".alive") }
+
+// Failed counts the members that have failed.
+func (p Pool) Failed() Int { return Int(p + ".failed") }
+
+// Left counts the members that have left.
+func (p Pool) Left() Int { return Int(p + ".left") }
+
+// JoinError says why the agent has not joined.
+func (p Pool) JoinError() Text { return Text(p + ".join_error") }
+
+// RefusedServer describes a server of another datacenter that gossips with the agent.
+func (p Pool) RefusedServer() Text { return Text(p + ".refused_server") }
+
+// RefusedClient describes a client of another datacenter that gossips with the agent.
+func (p Pool) RefusedClient() Text { return Text(p + ".refused_client") }
+
+// Certificates. An agent without any lacks the group.
+const (
+	TLSGroup     Group = "tls"
+	Renews       Flag  = "tls.renews" // the host has enrolled
+	RenewalError Text  = "tls.renewal_error"
+	HostRefusal  Text  = "tls.refusal" // why the host is out of the cluster
+)
+
+// Port is a port that may have a certificate.
+type Port string
+
+// The ports with certificates.
+const (
+	ServerPort Port = "server_port"
+	HTTPSPort  Port = "https"
+	DNSPort    Port = "dns"
+)
+
+// Expires is when the certificate expires.
+func (p Port) Expires() Time { return Time("tls." + p + "_expires") }
+
+// NotBefore is when the certificate becomes valid. It is missing afterwards.
+func (p Port) NotBefore() Time { return Time("tls." + p + "_not_before") }
+
+// ACLs. The group is missing while they are off.
+const (
+	ACLGroup Group = "acl"
+	// Refused says why ACLs refuse a registration, by [RefusedNode], or by [RefusedService] and a service ID.
+	Refused List = "acl.refused "
+	// GoneTokens says why the token of a service in the catalog is not valid any more, by service ID.
+	GoneTokens List = "acl.gone token of "
+)
+
+// The names in [Refused].
+const (
+	RefusedNode    = "the node or its checks"
+	RefusedService = "service "
+)
+
+// Token is one of the agent's own tokens, by its name in acl.tokens.
+type Token string
+
+// The agent's own tokens.
+const (
+	DNSToken        Token = "dns"
+	AgentToken      Token = "agent"
+	DefaultToken    Token = "default"
+	ConfigFileToken Token = "config_file_service_registration"
+)
+
+// Problem says why the token cannot be used. The other keys are missing then.
+func (t Token) Problem() Text { return Text("acl." + t + "_error") }
+
+// Accessor is the token's accessor ID, or "anonymous".
+func (t Token) Accessor() Text { return Text("acl." + t + "_accessor") }
+
+// Lacks lists the permissions that the token should have.
+func (t Token) Lacks() Text { return Text("acl." + t + "_lacks") }
+
+// Expires is when the token expires. It is missing if it never does.
+func (t Token) Expires() Time { return Time("acl." + t + "_expires") }
