@@ -53,11 +53,11 @@ const (
 
 // A client's feed.
 const (
-	FeedServer    Text = "view.server"
-	FeedConnected Flag = "view.connected"
-	FeedError     Text = "view.error"
-	FromDisk      Flag = "view.from_disk" // no server has updated the saved copy yet
-	Resyncs       Uint = "view.resyncs"
+	FeedServer    Text  = "view.server"
+	FeedConnected Flag  = "view.connected"
+	FeedError     Error = "view.error"
+	FromDisk      Flag  = "view.from_disk" // no server has updated the saved copy yet
+	Resyncs       Uint  = "view.resyncs"
 )
 
 // A server's part in raft. The group also has the figures of the raft library, such as term.
@@ -89,6 +89,9 @@ const (
 	// NotListening says why the agent does not listen, by "PROTOCOL ADDRESS" or "KEY TEMPLATE".
 	NotListening List = "not_listening."
 )
+
+// NotListeningOn returns the key of one item in [NotListening].
+func NotListeningOn(what string) Error { return Error(NotListening.Item(what)) }
 
 // The config files, and the files that they name.
 const (
@@ -166,7 +169,7 @@ func (p Pool) Failed() Int { return Int(p + ".failed") }
 func (p Pool) Left() Int { return Int(p + ".left") }
 
 // JoinError says why the agent has not joined.
-func (p Pool) JoinError() Text { return Text(p + ".join_error") }
+func (p Pool) JoinError() Error { return Error(p + ".join_error") }
 
 // RefusedServer describes a server of another datacenter that gossips with the agent.
 func (p Pool) RefusedServer() Text { return Text(p + ".refused_server") }

@@ -144,7 +144,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	case err != nil:
 		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
 	case r.Error != "":
-		return r, catalog.Errorf(r.Code, "%s", r.Error)
+		return r, refusalIn(r, q)
 	}
 	return r, nil
 }

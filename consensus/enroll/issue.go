@@ -146,19 +146,24 @@ func (i Issuer) Renew(snap *state.Snapshot, old *x509.Certificate) (Certificates
 	case trust == nil:
 		return Certificates{}, ErrNoCA
 	case host == nil:
-		return Certificates{}, catalog.Errorf(catalog.Denied, "this certificate belongs to no enrolled host")
+		return Certificates{}, refuseRenewal(causeUnknown, "this certificate belongs to no enrolled host")
 	case host.Revoked:
-		return Certificates{}, catalog.Errorf(catalog.Denied, "the host %s is revoked", host.Node)
+		return Certificates{}, errRevoked(host.Node)
 	case !slices.ContainsFunc(trust.Known(), func(a enrolment.Authority) bool { return signedBy(old, a) }):
-		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %s is from no CA of this cluster", host.Node)
+		return Certificates{}, refuseRenewal(causeUnknown, "the certificate of %s is from no CA of this cluster", host.Node)
 	case time.Since(old.NotAfter) > i.Grace:
 		enough := time.Since(old.NotAfter).Truncate(day) + 2*day
-		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %[1]s expired at %[2]s, it is %[5]s on the server, and enrolment.renewal_grace is over. "+
+		return Certificates{}, refuseRenewal(causeExpired, "the certificate of %[1]s expired at %[2]s, it is %[5]s on the server, and enrolment.renewal_grace is over. "+
 			"If the cluster has a leader, enroll the host again with `muster invite create -role %[3]s -node %[1]s`. "+
 			"If not, set enrolment.renewal_grace to \"%[4]dh\" on the servers and reload them, until the hosts are back",
 			host.Node, old.NotAfter.UTC().Format(time.RFC3339), host.Role, enough/time.Hour, time.Now().UTC().Format(time.RFC3339))
 	}
 	return i.Issue(trust, host.Role, old.PublicKey)
+}
+
+// errRevoked refuses the renewal of a revoked host. Older hosts know it only by its words.
+func errRevoked(node string) error {
+	return refuseRenewal(causeRevoked, "the host %s is revoked", node)
 }
 
 func signedBy(c *x509.Certificate, a enrolment.Authority) bool {

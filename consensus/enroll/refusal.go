@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -99,13 +98,11 @@ func (w RefusalWatch) Run(ctx context.Context) {
 
 func (w RefusalWatch) refuse(err error) { w.Refusal.Set(err, w.Renewer.cfg.Logger) }
 
-// isRevocation recognises the refusal of [Issuer.Renew]. Released servers send only its text.
-func isRevocation(err error) bool {
-	return catalog.CodeOf(err) == catalog.Denied && strings.Contains(err.Error(), " is revoked")
-}
+// isRevocation reports whether a server has refused a renewal because the host is revoked.
+func isRevocation(err error) bool { return causeOf(err) == causeRevoked }
 
 func refusalOf(err error) error {
-	if strings.Contains(err.Error(), "muster invite") {
+	if causeOf(err) == causeExpired {
 		return fmt.Errorf("the servers refuse this host: %w", err)
 	}
 	return fmt.Errorf("the servers refuse this host: %w. To admit it again, run `muster invite create -node NAME` on a server, and `muster enroll` here", err)

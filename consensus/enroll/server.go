@@ -48,6 +48,7 @@ type reply struct {
 	Grant
 	Error   string       `json:",omitempty"`
 	Code    catalog.Code `json:",omitempty"`
+	Cause   cause        `json:",omitempty"` // why a renewal is refused; older servers do not send it
 	Leader  string       `json:",omitempty"` // where to ask instead
 	Servers []string     `json:",omitempty"` // where else to ask, if that fails
 	Lapsed  bool         `json:",omitempty"` // a renewal is refused, and the host may return
@@ -169,7 +170,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 	}
 	r, err := s.answer(ctx, q, conn.ConnectionState().PeerCertificates, source)
 	if err != nil {
-		r = reply{Error: err.Error(), Code: catalog.CodeOf(err), Lapsed: r.Lapsed}
+		r = reply{Error: err.Error(), Code: catalog.CodeOf(err), Cause: causeOf(err), Lapsed: r.Lapsed}
 	}
 	_ = json.NewEncoder(conn).Encode(r) // a host that gets no reply asks again
 	return err

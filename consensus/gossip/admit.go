@@ -14,6 +14,10 @@ import (
 // ErrNameTaken is wrapped by the error of a Join that was refused because a live agent has this agent's name or ID.
 var ErrNameTaken = errors.New("name or id is taken")
 
+// ErrOtherDatacenter is wrapped by the error of a Join with an agent of another datacenter. Its text is the middle of
+// that error's.
+var ErrOtherDatacenter = errors.New("is of datacenter")
+
 // refusal is the reason why an agent may not join.
 type refusal struct {
 	reason  metrics.Refusal
@@ -44,7 +48,7 @@ func checkPool(wan bool, datacenter string, n candidate) *refusal {
 	case !n.meta.WAN && wan:
 		return refuse("gossips in the pool of one datacenter (LAN), this is the port of all datacenters (WAN)")
 	case !wan && n.meta.Datacenter != datacenter:
-		r := refuse("is of datacenter %q, this agent is of %q", n.meta.Datacenter, datacenter)
+		r := refuse("%v %q, this agent is of %q", ErrOtherDatacenter, n.meta.Datacenter, datacenter)
 		r.foreign = &n
 		return r
 	case wan && !n.meta.Server:

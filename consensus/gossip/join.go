@@ -157,6 +157,9 @@ func (c *core) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
 	if strings.Contains(text, ErrNameTaken.Error()) {
 		return fmt.Errorf("%w: %s", ErrNameTaken, text)
 	}
+	if before, after, found := strings.Cut(text, ErrOtherDatacenter.Error()); found {
+		return fmt.Errorf("%s%w%s", before, ErrOtherDatacenter, after)
+	}
 	if why := MismatchIn(text); why != "" {
 		return &MismatchError{why, text}
 	}

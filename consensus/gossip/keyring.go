@@ -246,8 +246,8 @@ func MismatchOf(err error) Mismatch {
 	return ""
 }
 
-// MismatchIn finds the mismatch in the text of a join error, such as an agent's statistics show. memberlist has no typed errors
-// for it, and the peer's error arrives as text after "remote error".
+// MismatchIn finds the mismatch in the text of a join error, from memberlist or from an older agent. memberlist has no
+// typed errors for it, and the peer's error arrives as text after "remote error".
 func MismatchIn(text string) Mismatch {
 	_, remote, theirs := strings.Cut(text, "remote error: ")
 	if theirs {

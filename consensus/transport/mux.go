@@ -267,12 +267,15 @@ func (m *Mux) readProto(c *conn) (byte, error) {
 	return first[0], nil
 }
 
+// ErrHandshake is wrapped by the error of a failed TLS handshake, together with its cause.
+var ErrHandshake = errors.New("TLS handshake")
+
 // handshake performs a client or server TLS handshake with a timeout.
 func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := c.HandshakeContext(ctx); err != nil {
-		return fmt.Errorf("TLS handshake: %w", err)
+		return fmt.Errorf("%w: %w", ErrHandshake, err)
 	}
 	return nil
 }

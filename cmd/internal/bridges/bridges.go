@@ -4,7 +4,6 @@ package bridges
 
 import (
 	"errors"
-	"strings"
 )
 
 // Links shows the interfaces of this machine.
@@ -12,9 +11,6 @@ type Links struct{}
 
 // ErrKeptOut means that containers are on a bridge which may also lead to the network.
 var ErrKeptOut = errors.New("the queries of containers are dropped")
-
-// SaysKeptOut reports whether a text is that of an error which wraps ErrKeptOut. The agent shows only texts.
-func SaysKeptOut(text string) bool { return strings.Contains(text, ErrKeptOut.Error()) }
 
 // Remedy says what ends ErrKeptOut.
 const Remedy = "take that port out of the bridge, or give the containers another bridge. " +

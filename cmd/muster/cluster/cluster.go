@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -50,6 +51,8 @@ func (s *commandSet) info(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+
+	delete(self.Stats, string(stats.CodesGroup))
 	return s.Show(c, self.Stats, func(w io.Writer) {
 		for _, group := range slices.Sorted(maps.Keys(self.Stats)) {
 			fmt.Fprintf(w, "%s:\n", group)

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"muster/catalog/api"
@@ -207,7 +206,7 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 			"it runs, but cannot check the token: %s", refusal.Message)
 	}
 	unreachable, isThat := errors.AsType[*client.UnreachableError](agentErr)
-	if isThat && errors.Is(unreachable, syscall.ECONNREFUSED) {
+	if isThat && isRefused(unreachable) {
 		return fail(remedy, "nothing listens at %s", at)
 	}
 	return fail(remedy, "%v", agentErr)

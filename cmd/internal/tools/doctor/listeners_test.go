@@ -1,23 +1,27 @@
 package doctor
 
 import (
+	"errors"
 	"testing"
 
-	"muster/catalog/pkg/sockets"
-	"muster/cmd/internal/bridges"
+	"muster/catalog/stats"
 )
 
 func TestEvaluateListeners(t *testing.T) {
-	keptOut := bridges.ErrKeptOut.Error() + ", because the bridge docker0 has the port tap0"
+	const what = "dns 172.17.0.1:53"
 
-	for why, want := range map[string]Finding{
-		sockets.ErrAbsent.Error(): {Level: Warn, Text: "the agent waits for dns 172.17.0.1:53: the host does not have this address"},
-		keptOut:                   {Level: Fail, Text: "at dns 172.17.0.1:53, " + keptOut},
-		"address already in use":  {Level: Fail, Text: "the agent cannot listen on dns 172.17.0.1:53: address already in use"},
+	for code, want := range map[stats.Code]Finding{
+		stats.AddressAbsent: {Level: Warn, Text: "the agent waits for dns 172.17.0.1:53: the cause"},
+		stats.KeptOut:       {Level: Fail, Text: "at dns 172.17.0.1:53, the cause"},
+		stats.Other:         {Level: Fail, Text: "the agent cannot listen on dns 172.17.0.1:53: the cause"},
+		"of_a_newer_agent":  {Level: Fail, Text: "the agent cannot listen on dns 172.17.0.1:53: the cause"},
 	} {
-		got := evaluateListeners(map[string]string{"dns 172.17.0.1:53": why})
+		info := stats.Values{}
+		info.SetProblem(stats.NotListeningOn(what), errors.New("the cause"), code)
+
+		got := evaluateListeners(info)
 		if len(got) != 1 || got[0].Level != want.Level || got[0].Text != want.Text {
-			t.Errorf("got %v, want %v", got, want)
+			t.Errorf("%s: got %v, want %v", code, got, want)
 		}
 	}
 }

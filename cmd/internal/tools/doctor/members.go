@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -190,70 +191,14 @@ func evaluateDatacenters(others map[string]api.OtherDatacenter) []Finding {
 	return ok("%s in reach: %s", terminal.Count(len(others), "other"), shortList(slices.Sorted(maps.Keys(others))))
 }
 
-// checkConnections explains, from the agent's last errors, why it cannot reach the others.
-func checkConnections(_ context.Context, c *agentInfo) []Finding {
-	join, feed := c.stats().Text(stats.LAN.JoinError()), c.stats().Text(stats.FeedError)
-	if found := evaluateWrongDatacenter(c.stats().Text(stats.LAN.RefusedServer()), c.stats().Text(stats.LAN.RefusedClient()), feed); found != nil && join == "" {
-		return found
-	}
-	return evaluateConnections(join, feed, c.stats().Has(stats.TLSGroup))
-}
-
-// evaluateWrongDatacenter reports agents whose datacenter differs from that of their peers. This happens when an agent
-// is missed while a datacenter is renamed.
-func evaluateWrongDatacenter(server, client, feed string) []Finding {
-	switch {
-	case server != "" && feed != "":
-		return fail("correct datacenter, and restart", "its datacenter is not that of the servers it knows (%s)", server)
-	case server+client != "":
-		return warn("correct datacenter there, and restart that agent", "an agent of another datacenter gossips with this one (%s)", server+client)
-	}
-	return nil
-}
-
-// misconfigurations maps substrings of connection errors to the settings that cause them.
-var misconfigurations = []struct {
-	sign, text, remedy string
-	plain, encrypted   bool // applies only to an agent without TLS, or only to one with it
-}{
-	{sign: "is of datacenter", text: "its datacenter is not that of the agents in retry_join", remedy: "correct datacenter or retry_join, and restart"},
-	{sign: "the certificate is not that of", text: "its domain or datacenter is not the one in the servers' certificates", remedy: "correct domain or datacenter, and restart"},
-	{sign: "TLS handshake: EOF", text: "it uses TLS, and the servers do not", remedy: "set tls.internal_rpc on the servers, or remove it here", encrypted: true},
-	{sign: "TLS handshake: read", text: "it uses TLS, and the servers do not", remedy: "set tls.internal_rpc on the servers, or remove it here", encrypted: true},
-	{sign: "connection reset", text: "the servers close its connections: it does not use TLS, and they require it (verify_incoming)",
-		remedy: "set tls.internal_rpc as on the other agents, and restart", plain: true},
-	{sign: "EOF", text: "the servers close its connections: it does not use TLS, and they require it (verify_incoming)",
-		remedy: "set tls.internal_rpc as on the other agents, and restart", plain: true},
-}
-
-func evaluateConnections(join, feed string, usesTLS bool) []Finding {
-	if why := gossip.MismatchIn(join); why != "" {
-		return fail(mismatchRemedies[why], "it has not joined the others: %s (%s)", why, join)
-	}
-	for _, err := range []string{join, feed} {
-		for _, c := range misconfigurations {
-			if strings.Contains(err, c.sign) && !(c.plain && usesTLS) && !(c.encrypted && !usesTLS) {
-				return fail(c.remedy, "%s (%s)", c.text, err)
-			}
-		}
-	}
-	switch {
-	case join != "":
-		return fail("check that the agents in retry_join run, and that TCP and UDP reach them on port 8301", "it has not joined the others: %s", join)
-	case feed != "":
-		return warn("check that the servers run, and can be reached on port 8300", "no server sends it the catalog: %s", feed)
-	}
-	return ok("no errors between this agent and the others")
-}
-
 // gossipFacts describes how well members reach each other.
 type gossipFacts struct {
-	dialled          int      // addresses tried over TCP
-	unreachable      []string // addresses that did not answer, with the errors
-	lag              float64  // muster_gossip_strain: from 0 (keeps up with gossip) to 7
-	alive            int      // members
-	udpAnswered      bool     // a UDP ping was answered
-	udpNeverAnswered bool     // no UDP ping was ever answered
+	dialled          int     // addresses tried over TCP
+	unreachable      []error // one for each address that did not answer
+	lag              float64 // muster_gossip_strain: from 0 (keeps up with gossip) to 7
+	alive            int     // members
+	udpAnswered      bool    // a UDP ping was answered
+	udpNeverAnswered bool    // no UDP ping was ever answered
 	uptime           time.Duration
 	hasLag           bool // lag is known
 }
@@ -294,8 +239,8 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	}
 	if f.udpAnswered { // An IPv4-only host cannot reach IPv6 addresses, and need not: other members relay its gossip, or have a second address.
 		f.dialled -= len(f.unreachable)
-		f.unreachable = slices.DeleteFunc(f.unreachable, func(why string) bool {
-			return strings.Contains(why, syscall.ENETUNREACH.Error()) || strings.Contains(why, syscall.EADDRNOTAVAIL.Error())
+		f.unreachable = slices.DeleteFunc(f.unreachable, func(err error) bool {
+			return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 		})
 		f.dialled += len(f.unreachable)
 	}
@@ -311,13 +256,19 @@ const (
 
 func (f gossipFacts) evaluate() []Finding {
 	const udp = "allow UDP on port 8301 in both directions. If it is allowed, the machine may be too busy"
-	dropped := slices.ContainsFunc(f.unreachable, func(why string) bool { return !strings.Contains(why, "refused") })
+	dropped := slices.ContainsFunc(f.unreachable, func(err error) bool { return !isRefused(err) })
+
+	var unreachable []string
+	for _, err := range f.unreachable {
+		unreachable = append(unreachable, err.Error())
+	}
+
 	switch {
 	case len(f.unreachable) > 0 && !dropped:
 		return fail("check that the agent runs there: the host answers, but refuses the connection. An agent that has just stopped still counts as alive. If it runs, a firewall rejects the port",
-			"TCP from this machine does not reach %s", shortList(f.unreachable))
+			"TCP from this machine does not reach %s", shortList(unreachable))
 	case len(f.unreachable) > 0:
-		return fail("allow TCP and UDP on port 8301, and TCP on port 8300 of servers", "TCP from this machine does not reach %s", shortList(f.unreachable))
+		return fail("allow TCP and UDP on port 8301, and TCP on port 8300 of servers", "TCP from this machine does not reach %s", shortList(unreachable))
 	case f.alive > 1 && f.udpNeverAnswered && f.uptime > pingedAfter:
 		return warn(udp, "TCP reaches %s of other members, but none has ever answered the agent over UDP", terminal.Count(f.dialled, "port"))
 	case f.hasLag && f.lag >= highLag:
@@ -340,14 +291,20 @@ func gossipAddress(m api.AgentMember) string {
 type address struct{ label, addr string }
 
 // unreachableAddrs dials addresses and describes those that do not answer, in order.
-func unreachableAddrs(ctx context.Context, all []address) []string {
-	var out []string
+func unreachableAddrs(ctx context.Context, all []address) []error {
+	var out []error
 	for i, err := range dial(ctx, all) {
 		if err != nil {
-			out = append(out, fmt.Sprintf("%s (%v)", all[i].label, err))
+			out = append(out, fmt.Errorf("%s (%w)", all[i].label, err))
 		}
 	}
 	return out
+}
+
+// isRefused reports whether a host has answered that nothing listens on a port.
+func isRefused(err error) bool {
+	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)
 }
 
 // dial tries addresses over TCP and returns one error for each, nil if it answers.

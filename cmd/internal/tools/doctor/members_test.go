@@ -1,13 +1,16 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/stats"
 	"muster/consensus/gossip"
 )
 
@@ -64,8 +67,8 @@ func TestRemediesForStoppedAgents(t *testing.T) {
 	}{
 		{servers(alive, failed), "force-leave", "servers again"},
 		{servers(failed, failed), "servers again", "force-leave"},
-		{gossipFacts{unreachable: []string{"c1 gossip (connect: connection refused)"}}.evaluate(), "the agent runs there", "port 8301"},
-		{gossipFacts{unreachable: []string{"c1 gossip (connect: connection refused)", "c2 gossip (timeout)"}}.evaluate(), "port 8301", "the agent runs there"},
+		{gossipFacts{unreachable: []error{syscall.ECONNREFUSED}}.evaluate(), "the agent runs there", "port 8301"},
+		{gossipFacts{unreachable: []error{syscall.ECONNREFUSED, errors.New("refused-1 gossip (timeout)")}}.evaluate(), "port 8301", "the agent runs there"},
 	} {
 		if got := fmt.Sprint(tc.got); !strings.Contains(got, tc.want) || strings.Contains(got, tc.not) {
 			t.Errorf("got %s, want %q and not %q", got, tc.want, tc.not)
@@ -89,7 +92,7 @@ func TestEvaluateGossip(t *testing.T) {
 	for _, v := range []findingsCase{
 		{"well", gossipFacts{dialled: 3, alive: 3, hasLag: true, udpAnswered: true, uptime: time.Hour}.evaluate(), "ok TCP reaches 3 ports of other members, and UDP works; gossip lag 0 (0 is best, 7 worst)"},
 		{"alone", gossipFacts{alive: 1, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "ok no other member is alive"},
-		{"blocked", gossipFacts{dialled: 3, alive: 3, unreachable: []string{"s2 gossip (timeout)"}}.evaluate(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
+		{"blocked", gossipFacts{dialled: 3, alive: 3, unreachable: []error{errors.New("s2 gossip (timeout)")}}.evaluate(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
 		{"no UDP", gossipFacts{dialled: 3, alive: 3, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "warn TCP reaches 3 ports of other members, but none has ever answered the agent over UDP"},
 		{"young", gossipFacts{dialled: 1, alive: 2, udpNeverAnswered: true, uptime: time.Second}.evaluate(), "ok TCP reaches 1 port of other members; gossip lag 0 (0 is best, 7 worst)"},
 		{"slow", gossipFacts{dialled: 1, alive: 2, lag: 5, hasLag: true}.evaluate(), "warn TCP reaches 1 port of other members, but the agent falls behind: gossip lag 5 (0 is best, 7 worst)"},
@@ -122,17 +125,28 @@ func TestEvaluateConnections(t *testing.T) {
 		none   = "no server is known"
 		away   = `member a at 10.0.0.1:8301 is of datacenter "fra1", this agent is of "dc1"`
 	)
+	ofOlderAgent := func(join, feed string, usesTLS bool) []Finding {
+		return connectionFacts{
+			join: withCode(stats.Problem{Text: join}), feed: withCode(stats.Problem{Text: feed}), usesTLS: usesTLS,
+		}.evaluate()
+	}
+	ofFeed := func(text string, code stats.Code) []Finding {
+		return connectionFacts{feed: withCode(stats.Problem{Text: text, Code: code})}.evaluate()
+	}
+
 	for _, v := range []findingsCase{
-		{"well", evaluateConnections("", "", false), "ok no errors between this agent and the others"},
-		{"key", evaluateConnections(key, none, false), "FAIL it has not joined the others: the gossip keys differ (" + key + ")"},
-		{"datacenter", evaluateConnections(dc, none, true), "FAIL its datacenter is not that of the agents in retry_join (" + dc + ")"},
-		{"domain", evaluateConnections("", domain, true), "FAIL its domain or datacenter is not the one in the servers' certificates (" + domain + ")"},
-		{"no TLS here", evaluateConnections("", reset, false), "FAIL the servers close its connections: it does not use TLS, and they require it (verify_incoming) (" + reset + ")"},
-		{"no TLS there", evaluateConnections("", plain, true), "FAIL it uses TLS, and the servers do not (" + plain + ")"},
-		{"a crash", evaluateConnections("", reset, true), "warn no server sends it the catalog: " + reset},
+		{"a code needs no known text", ofFeed("new words", stats.OtherServerName), "FAIL its domain or datacenter is not the one in the servers' certificates (new words)"},
+		{"a code overrules the text", ofFeed(reset, stats.Other), "warn no server sends it the catalog: " + reset},
+		{"well", ofOlderAgent("", "", false), "ok no errors between this agent and the others"},
+		{"key", ofOlderAgent(key, none, false), "FAIL it has not joined the others: the gossip keys differ (" + key + ")"},
+		{"datacenter", ofOlderAgent(dc, none, true), "FAIL its datacenter is not that of the agents in retry_join (" + dc + ")"},
+		{"domain", ofOlderAgent("", domain, true), "FAIL its domain or datacenter is not the one in the servers' certificates (" + domain + ")"},
+		{"no TLS here", ofOlderAgent("", reset, false), "FAIL the servers close its connections: it does not use TLS, and they require it (verify_incoming) (" + reset + ")"},
+		{"no TLS there", ofOlderAgent("", plain, true), "FAIL it uses TLS, and the servers do not (" + plain + ")"},
+		{"a crash", ofOlderAgent("", reset, true), "warn no server sends it the catalog: " + reset},
 		{"left behind", evaluateWrongDatacenter(away, "", none), "FAIL its datacenter is not that of the servers it knows (" + away + ")"},
 		{"one left behind", evaluateWrongDatacenter("", away, ""), "warn an agent of another datacenter gossips with this one (" + away + ")"},
-		{"down", evaluateConnections(down, none, false), "FAIL it has not joined the others: " + down},
+		{"down", ofOlderAgent(down, none, false), "FAIL it has not joined the others: " + down},
 	} {
 		v.check(t)
 	}
@@ -150,7 +164,7 @@ func TestUnreachableAddrs(t *testing.T) {
 	}
 	_ = gone.Close()
 	got := unreachableAddrs(t.Context(), []address{{"a", l.Addr().String()}, {"b", gone.Addr().String()}, {"c", l.Addr().String()}})
-	if len(got) != 1 || got[0][0] != 'b' {
+	if len(got) != 1 || got[0].Error()[0] != 'b' || !isRefused(got[0]) {
 		t.Errorf("%q", got)
 	}
 }

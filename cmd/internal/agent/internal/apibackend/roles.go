@@ -36,7 +36,7 @@ func (rp ClientReporter) addStats(out stats.Values) {
 	out.SetUint(stats.Resyncs, s.Resyncs)
 
 	if s.Trouble != nil {
-		out.SetText(stats.FeedError, s.Trouble.Error())
+		out.SetProblem(stats.FeedError, s.Trouble, feedCode(s.Trouble))
 	}
 }
 

@@ -87,7 +87,9 @@ func (rp *Reporter) addProcess(out stats.Values) {
 	out.SetDuration(stats.Uptime, time.Since(rp.Started).Round(time.Second))
 
 	out.SetList(stats.LogProblems, rp.LogCopies.Problems())
-	out.SetList(stats.NotListening, rp.Listeners.Missing())
+	for what, err := range rp.Listeners.Missing() {
+		out.SetProblem(stats.NotListeningOn(what), err, listenCode(err))
+	}
 }
 
 // addAddress says which address the agent has in the cluster and why, or why it has none.
@@ -337,7 +339,7 @@ func addMembers(out stats.Values, pool stats.Pool, p *gossip.Pool) {
 	out.SetInt(pool.Left(), count[gossip.Left])
 
 	if err := p.JoinError(); err != nil {
-		out.SetText(pool.JoinError(), err.Error())
+		out.SetProblem(pool.JoinError(), err, joinCode(err))
 	}
 	if a := p.ForeignAgent(); a != nil {
 		key := pool.RefusedClient()

@@ -58,7 +58,7 @@ type Keeper struct {
 	log   *slog.Logger
 
 	wake     chan struct{}
-	missing  atomic.Pointer[map[string]string]
+	missing  atomic.Pointer[map[string]error]
 	watching atomic.Bool // the host announces its changes
 
 	// Only Look and Run use these.
@@ -76,7 +76,7 @@ func NewKeeper(agent Agent, host Host, log *slog.Logger) *Keeper {
 }
 
 // Missing returns why the agent does not listen, by "PROTOCOL ADDRESS" or "KEY TEMPLATE".
-func (k *Keeper) Missing() map[string]string {
+func (k *Keeper) Missing() map[string]error {
 	if missing := k.missing.Load(); missing != nil {
 		return maps.Clone(*missing)
 	}
@@ -152,7 +152,7 @@ func (k *Keeper) Look() {
 	cfg := k.agent.Config()
 
 	listening := map[string]bool{}
-	missing := map[string]string{}
+	missing := map[string]error{}
 	k.mayChange = cfg.HasListenTemplates() || len(cfg.DNSContainerListen()) > 0 // new bridges must be admitted
 	k.failing = false
 	for _, s := range k.agent.Listen() {
@@ -160,7 +160,7 @@ func (k *Keeper) Look() {
 		k.mayChange = k.mayChange || s.Err != nil || sockets.MayGo(s.Address)
 
 		if s.Err != nil {
-			missing[what] = s.Err.Error()
+			missing[what] = s.Err
 			k.failing = k.failing || !endsWithAChange(s.Err)
 			continue
 		}
@@ -172,10 +172,10 @@ func (k *Keeper) Look() {
 	}
 
 	for _, t := range cfg.EmptyTemplates() {
-		missing[t.Key+" "+t.Text] = sockets.ErrAbsent.Error()
+		missing[t.Key+" "+t.Text] = sockets.ErrAbsent
 	}
 	if k.templateErr != nil {
-		missing["the new addresses of templates"] = k.templateErr.Error()
+		missing["the new addresses of templates"] = k.templateErr
 	}
 
 	k.logLosses(listening, missing)
@@ -189,13 +189,13 @@ func endsWithAChange(err error) bool {
 }
 
 // logLosses logs each address once when it goes missing, or when the agent gives it up.
-func (k *Keeper) logLosses(listening map[string]bool, missing map[string]string) {
+func (k *Keeper) logLosses(listening map[string]bool, missing map[string]error) {
 	before := k.Missing()
 	for _, what := range slices.Sorted(maps.Keys(missing)) {
 		why := missing[what]
 		switch {
-		case why == before[what]:
-		case bridges.SaysKeptOut(why):
+		case before[what] != nil && why.Error() == before[what].Error(): // logged already
+		case errors.Is(why, bridges.ErrKeptOut):
 			k.log.Error("containers get no DNS", "on", what, "why", why, "remedy", bridges.Remedy)
 		default:
 			k.log.Warn("not listening yet, and the agent keeps trying", "on", what, "why", why)
@@ -203,7 +203,7 @@ func (k *Keeper) logLosses(listening map[string]bool, missing map[string]string)
 	}
 
 	for _, what := range slices.Sorted(maps.Keys(k.listening)) {
-		if !listening[what] && missing[what] == "" {
+		if !listening[what] && missing[what] == nil {
 			k.log.Info("no longer listening, because the configuration does not give this address now", "on", what)
 		}
 	}

@@ -1,0 +1,81 @@
+package doctor
+
+import (
+	"context"
+
+	"muster/catalog/stats"
+	"muster/consensus/gossip"
+)
+
+// connectionFacts has the agent's last errors with the others.
+type connectionFacts struct {
+	join    stats.Problem
+	feed    stats.Problem
+	usesTLS bool
+}
+
+// checkConnections explains, from the agent's last errors, why it cannot reach the others.
+func checkConnections(_ context.Context, c *agentInfo) []Finding {
+	info := c.stats()
+	f := connectionFacts{
+		join:    withCode(info.Problem(stats.LAN.JoinError())),
+		feed:    withCode(info.Problem(stats.FeedError)),
+		usesTLS: info.Has(stats.TLSGroup),
+	}
+
+	found := evaluateWrongDatacenter(info.Text(stats.LAN.RefusedServer()), info.Text(stats.LAN.RefusedClient()), f.feed.Text)
+	if found != nil && f.join.Text == "" {
+		return found
+	}
+	return f.evaluate()
+}
+
+// evaluateWrongDatacenter reports agents whose datacenter differs from that of their peers. This happens when an agent
+// is missed while a datacenter is renamed.
+func evaluateWrongDatacenter(server, client, feed string) []Finding {
+	switch {
+	case server != "" && feed != "":
+		return fail("correct datacenter, and restart", "its datacenter is not that of the servers it knows (%s)", server)
+	case server+client != "":
+		return warn("correct datacenter there, and restart that agent", "an agent of another datacenter gossips with this one (%s)", server+client)
+	}
+	return nil
+}
+
+func (f connectionFacts) evaluate() []Finding {
+	if found := f.evaluateSettings(); found != nil {
+		return found
+	}
+
+	switch {
+	case f.join.Text != "":
+		return fail("check that the agents in retry_join run, and that TCP and UDP reach them on port 8301",
+			"it has not joined the others: %s", f.join.Text)
+	case f.feed.Text != "":
+		return warn("check that the servers run, and can be reached on port 8300", "no server sends it the catalog: %s", f.feed.Text)
+	}
+	return ok("no errors between this agent and the others")
+}
+
+// evaluateSettings names the setting that causes an error. It returns nil if the errors point to none.
+func (f connectionFacts) evaluateSettings() []Finding {
+	mismatch := gossip.Mismatch(f.join.Code)
+
+	switch {
+	case mismatchRemedies[mismatch] != "":
+		return fail(mismatchRemedies[mismatch], "it has not joined the others: %s (%s)", mismatch, f.join.Text)
+	case f.join.Code == stats.OtherDatacenter:
+		return fail("correct datacenter or retry_join, and restart",
+			"its datacenter is not that of the agents in retry_join (%s)", f.join.Text)
+	case f.feed.Code == stats.OtherServerName:
+		return fail("correct domain or datacenter, and restart",
+			"its domain or datacenter is not the one in the servers' certificates (%s)", f.feed.Text)
+	case f.feed.Code == stats.HandshakeCutOff && f.usesTLS:
+		return fail("set tls.internal_rpc on the servers, or remove it here",
+			"it uses TLS, and the servers do not (%s)", f.feed.Text)
+	case f.feed.Code == stats.CutOff && !f.usesTLS:
+		return fail("set tls.internal_rpc as on the other agents, and restart",
+			"the servers close its connections: it does not use TLS, and they require it (verify_incoming) (%s)", f.feed.Text)
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package doctor
+
+import (
+	"strings"
+
+	"muster/catalog/stats"
+	"muster/consensus/gossip"
+)
+
+// olderTexts has the parts of texts by which older agents, which send no codes, show the kind of an error. The first
+// match counts. These are the words of released agents, so they do not follow a later change of an error's text.
+var olderTexts = []struct {
+	part string
+	code stats.Code
+}{
+	{"is of datacenter", stats.OtherDatacenter},
+	{"name or id is taken", stats.NameTaken},
+	{"the certificate is not that of", stats.OtherServerName},
+	{"TLS handshake: EOF", stats.HandshakeCutOff},
+	{"TLS handshake: read", stats.HandshakeCutOff},
+	{"connection reset", stats.CutOff},
+	{"EOF", stats.CutOff},
+}
+
+// withCode gives the error of an older agent the code that a newer one sends.
+func withCode(p stats.Problem) stats.Problem {
+	if p.Text != "" && p.Code == "" {
+		p.Code = codeByText(p.Text)
+	}
+	return p
+}
+
+func codeByText(text string) stats.Code {
+	if why := gossip.MismatchIn(text); why != "" {
+		return stats.Code(why)
+	}
+
+	for _, t := range olderTexts {
+		if strings.Contains(text, t.part) {
+			return t.code
+		}
+	}
+	return stats.Other
+}
