@@ -34,6 +34,8 @@ type agentInfo struct {
 	settings    settings // from the agent, or else from its files
 	hasSettings bool     // settings is valid
 
+	ask questions // set when the checks start
+
 	configFiles
 	defaultDirDenied bool // this user may not read the files of DefaultDir
 }

@@ -122,7 +122,7 @@ func checkNames(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	nodes, err := c.Agent.Nodes(ctx, client.Query{})
+	nodes, err := c.ask.nodes()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -155,7 +155,7 @@ func checkSources(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	nodes, err := c.Agent.Nodes(ctx, client.Query{})
+	nodes, err := c.ask.nodes()
 	if err != nil { // checkNames reports it
 		return evaluateSources(sources)
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/client"
 	"muster/catalog/pkg/timesync"
 	"muster/catalog/stats"
 )
@@ -34,7 +33,7 @@ type serverClock struct {
 
 // serverClocks returns the clocks that the agent has read. A client reads them only while it renews or is refused, so
 // otherwise the leader's readings count.
-func serverClocks(ctx context.Context, c *agentInfo) (clocks []serverClock) {
+func serverClocks(c *agentInfo) (clocks []serverClock) {
 	read := c.stats().List(stats.Clocks)
 	for _, name := range slices.Sorted(maps.Keys(read)) {
 		if ahead, valid := c.stats().Duration(stats.Clock(name)); valid {
@@ -45,7 +44,7 @@ func serverClocks(ctx context.Context, c *agentInfo) (clocks []serverClock) {
 		return clocks
 	}
 
-	health, err := c.Agent.AutopilotHealth(ctx, client.Query{})
+	health, err := c.ask.serverHealth()
 	if err != nil {
 		return nil // the quorum check reports the error
 	}
@@ -134,7 +133,7 @@ func checkClock(ctx context.Context, c *agentInfo) []Finding {
 		f.leader = leaderClock(ctx, c)
 	}
 	if c.self != nil {
-		f.servers = serverClocks(ctx, c)
+		f.servers = serverClocks(c)
 		f.issued = c.stats().Text(stats.ServerPort.NotBefore())
 	}
 	f.synced, f.maxError = timesync.Kernel()

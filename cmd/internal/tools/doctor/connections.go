@@ -3,15 +3,17 @@ package doctor
 import (
 	"context"
 
+	"muster/catalog/api"
 	"muster/catalog/stats"
 	"muster/consensus/gossip"
 )
 
 // connectionFacts has the agent's last errors with the others.
 type connectionFacts struct {
-	join    stats.Problem
-	feed    stats.Problem
-	usesTLS bool
+	join      stats.Problem
+	feed      stats.Problem
+	usesTLS   bool
+	inCluster bool // the agent has found its cluster, although its join fails
 }
 
 // checkConnections explains, from the agent's last errors, why it cannot reach the others.
@@ -23,11 +25,37 @@ func checkConnections(_ context.Context, c *agentInfo) []Finding {
 		usesTLS: info.Has(stats.TLSGroup),
 	}
 
+	if f.join.Text != "" {
+		members, _ := c.ask.members() // the members check reports an error
+		f.inCluster = isInCluster(members, c.self.Config.NodeName, info.Flag(stats.IsLeader))
+	}
+
 	found := evaluateWrongDatacenter(info.Text(stats.LAN.RefusedServer()), info.Text(stats.LAN.RefusedClient()), f.feed.Text)
 	if found != nil && f.join.Text == "" {
 		return found
 	}
 	return f.evaluate()
+}
+
+// isInCluster reports whether an agent is with the servers of its cluster, as far as gossip shows.
+//
+// A failing join does not prove the opposite. A restarted server finds the others by its saved members, and still keeps
+// trying retry_join, because servers that are apart may be there. If the only agent in that list has left, this never ends.
+//
+// Leading is no proof of being there. A server with bootstrap and a mistyped retry_join leads a cluster of its own. So a
+// leader without a live peer counts only if it has had peers, and they have all left.
+func isInCluster(members []api.AgentMember, self string, isLeader bool) bool {
+	others := map[api.MemberStatus]int{}
+	for _, m := range members {
+		if isServer(m) && m.Name != self {
+			others[api.MemberStatus(m.Status)]++
+		}
+	}
+
+	if others[api.MemberAlive] > 0 {
+		return true
+	}
+	return isLeader && others[api.MemberLeft] > 0 && others[api.MemberFailed] == 0
 }
 
 // evaluateWrongDatacenter reports agents whose datacenter differs from that of their peers. This happens when an agent
@@ -47,14 +75,25 @@ func (f connectionFacts) evaluate() []Finding {
 		return found
 	}
 
-	switch {
-	case f.join.Text != "":
-		return fail("check that the agents in retry_join run, and that TCP and UDP reach them on port 8301",
-			"it has not joined the others: %s", f.join.Text)
-	case f.feed.Text != "":
-		return warn("check that the servers run, and can be reached on port 8300", "no server sends it the catalog: %s", f.feed.Text)
+	var out []Finding
+	if f.join.Text != "" {
+		if !f.inCluster || f.join.Code == stats.NameTaken {
+			return fail("check that the agents in retry_join run, and that TCP and UDP reach them on port 8301",
+				"it has not joined the others: %s", f.join.Text)
+		}
+		out = warn("put the present servers into retry_join. The agent needs that list if it loses its data directory",
+			"it is in the cluster, but no agent in retry_join answers: %s", f.join.Text)
 	}
-	return ok("no errors between this agent and the others")
+
+	if f.feed.Text != "" {
+		out = append(out, warn("check that the servers run, and can be reached on port 8300",
+			"no server sends it the catalog: %s", f.feed.Text)...)
+	}
+
+	if len(out) == 0 {
+		return ok("no errors between this agent and the others")
+	}
+	return out
 }
 
 // evaluateSettings names the setting that causes an error. It returns nil if the errors point to none.

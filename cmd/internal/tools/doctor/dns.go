@@ -309,7 +309,7 @@ func checkZoneKeys(ctx context.Context, c *agentInfo) []Finding {
 	if !status.Signed {
 		return nil
 	}
-	health, err := c.Agent.AutopilotHealth(ctx, client.Query{})
+	health, err := c.ask.serverHealth()
 	if err != nil {
 		health = &api.AutopilotHealth{} // the quorum check reports the error
 	}

@@ -154,6 +154,8 @@ func Run(ctx context.Context, p Target) []Finding {
 func runChecks(ctx context.Context, c *agentInfo, checks []check) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+	c.ask = newQuestions(ctx, c.Agent)
+
 	results := make([]chan []Finding, len(checks))
 	for i, k := range checks {
 		results[i] = make(chan []Finding, 1) // buffered: a late check is abandoned, because a dead disk can block it forever

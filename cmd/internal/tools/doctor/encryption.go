@@ -22,7 +22,7 @@ import (
 )
 
 func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
-	members, err := c.Agent.Members(ctx, false, "")
+	members, err := c.ask.members()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -31,6 +31,7 @@ func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
 		if err != nil {
 			return fail("see the agent's log", "%v", err)
 		}
+		members = slices.Clone(members) // other checks share the list
 		for _, m := range wanMembers {
 			if m.Tags["dc"] != c.settings.Datacenter {
 				members = append(members, m)

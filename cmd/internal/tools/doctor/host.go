@@ -132,8 +132,8 @@ func agentPID(wanted []port, all []hostdns.Listener) int {
 	return 0
 }
 
-func checkDescriptors(ctx context.Context, c *agentInfo) []Finding {
-	values, err := c.readMetrics(ctx)
+func checkDescriptors(_ context.Context, c *agentInfo) []Finding {
+	values, err := c.ask.metrics()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -159,14 +159,6 @@ func evaluateDescriptors(open, limit int) []Finding {
 		return warn(remedy, "the agent may open only %d", limit)
 	}
 	return ok("%d of %d are open", open, limit)
-}
-
-func (c *agentInfo) readMetrics(ctx context.Context) ([]metrics.Value, error) {
-	text, err := c.Agent.Metrics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return metrics.ParseText(text)
 }
 
 // metricValue finds the value of the series with exactly these labels.

@@ -23,7 +23,7 @@ import (
 )
 
 func checkMembers(ctx context.Context, c *agentInfo) []Finding {
-	members, err := c.Agent.Members(ctx, false, "")
+	members, err := c.ask.members()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -117,8 +117,8 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 // isServer reports whether a member has Consul's role tag for servers.
 func isServer(m api.AgentMember) bool { return m.Tags["role"] == "consul" }
 
-func checkVersions(ctx context.Context, c *agentInfo) []Finding {
-	members, err := c.Agent.Members(ctx, false, "")
+func checkVersions(_ context.Context, c *agentInfo) []Finding {
+	members, err := c.ask.members()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -210,7 +210,7 @@ const (
 )
 
 func checkGossip(ctx context.Context, c *agentInfo) []Finding {
-	members, err := c.Agent.Members(ctx, false, "")
+	members, err := c.ask.members()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
@@ -231,7 +231,7 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	}
 	f.dialled = min(len(addresses), maxDialled)
 	f.unreachable = unreachableAddrs(ctx, addresses[:f.dialled])
-	if values, err := c.readMetrics(ctx); err == nil {
+	if values, err := c.ask.metrics(); err == nil {
 		f.lag, f.hasLag = metricValue(values, "muster_gossip_strain", map[string]string{"pool": "lan"})
 	}
 	if at := c.self.Coord; at != nil {

@@ -42,7 +42,7 @@ func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 		return fail("see the agent's log", "%v", err)
 	}
 	if f.leader != "" {
-		f.health, f.healthErr = c.Agent.AutopilotHealth(ctx, client.Query{})
+		f.health, f.healthErr = c.ask.serverHealth()
 	}
 
 	if f.exceedsSize() {
@@ -164,8 +164,8 @@ func lastHeard(ago string) string {
 	return fmt.Sprintf(", last heard %s ago", d.Round(time.Millisecond))
 }
 
-func checkLineages(ctx context.Context, c *agentInfo) []Finding {
-	members, err := c.Agent.Members(ctx, false, "")
+func checkLineages(_ context.Context, c *agentInfo) []Finding {
+	members, err := c.ask.members()
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
