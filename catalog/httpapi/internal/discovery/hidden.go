@@ -14,9 +14,9 @@ func restoreSend(r *endpoint.Request, node string, c *catalog.Check) error {
 		return nil
 	}
 
-	snap := r.UnfilteredSnapshot()
-	if r.Caller().Authorizer != nil {
-		snap = snap.As(r.Caller())
+	snap, err := r.VisibleSnapshot()
+	if err != nil {
+		return err
 	}
 
 	stored := snap.Check(node, c.ID)

@@ -99,6 +99,10 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 
 // sizeWarning says so if the servers of an invitation take the cluster beyond its size.
 func (e *Enrolment) sizeWarning(i *enrolment.Invitation) string {
+	if i.Role != enrolment.Server {
+		return ""
+	}
+
 	servers, err := e.Health()
 	if err != nil { // the next leader has taken over, and the invitation is valid all the same
 		return ""
@@ -111,7 +115,7 @@ func (e *Enrolment) sizeWarning(i *enrolment.Invitation) string {
 
 // beyondSize returns the text of sizeWarning. Dead servers do not count: whoever replaces one does not grow the cluster.
 func beyondSize(i *enrolment.Invitation, servers []api.AutopilotServerHealth, size int, cleanup bool) string {
-	if i.Role != enrolment.Server || size == 0 || !cleanup {
+	if size == 0 || !cleanup {
 		return ""
 	}
 

@@ -41,3 +41,10 @@ func TestInvitationBeyondTheSize(t *testing.T) {
 		}
 	}
 }
+
+// This Enrolment has no cluster, so a look at the servers would panic.
+func TestInvitationOfAClientNeedsNoServers(t *testing.T) {
+	if got := new(Enrolment).sizeWarning(&enrolment.Invitation{Role: enrolment.Client}); got != "" {
+		t.Errorf("the warning is %q", got)
+	}
+}
