@@ -35,237 +35,243 @@ func (a *testAgent) revoke(secret string) {
 // A new client gets its agent token through a management token. A service whose token is revoked still leaves DNS when
 // its check fails.
 func TestFirstTokenAndRevokedToken(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
-	server.awaitRoot()
-	server.makeTokens()
-	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(`, "default_policy": "deny", "enable_token_persistence": true`)})
-	client.shows(as(rootToken, "/v1/agent/self"), 200, `"c1"`)
-	for _, secret := range []string{"", "unknown", webToken} {
-		if got := client.status("PUT", as(secret, "/v1/agent/token/agent"), `{"Token": "x"}`); got != 403 {
-			t.Errorf("token %q sets the agent's token: status %d", secret, got)
-		}
-	}
-	client.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
-	client.mustPut(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "up", "TTL": "1h", "Status": "passing"}}`)
-	c.everywhere("registered", "web.service.consul", "192.0.2.1")
-
-	server.revoke(webToken)
-	for _, restart := range []bool{false, true} {
-		if restart {
-			c.kill(client)
-			client = c.restartInPlace(client)
-			client.awaitRoot()
-		}
-		client.mustPut(as(rootToken, "/v1/agent/check/fail/up"), "")
-		testwait.NoError(t, "the failure arrives", func() error {
-			if k := server.node.State.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
-				return fmt.Errorf("the check is %s", k.Status)
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+		server.awaitRoot()
+		server.makeTokens()
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(`, "default_policy": "deny", "enable_token_persistence": true`)})
+		client.shows(as(rootToken, "/v1/agent/self"), 200, `"c1"`)
+		for _, secret := range []string{"", "unknown", webToken} {
+			if got := client.status("PUT", as(secret, "/v1/agent/token/agent"), `{"Token": "x"}`); got != 403 {
+				t.Errorf("token %q sets the agent's token: status %d", secret, got)
 			}
-			return nil
-		})
-		client.mustPut(as(rootToken, "/v1/agent/check/pass/up"), "")
-		c.everywhere("recovered", "web.service.consul", "192.0.2.1")
-		client.shows(as(rootToken, "/v1/dns/explain?name=web"), 200, `cannot register instance \"web\": ACL not found`)
-		client.shows(as(rootToken, "/v1/agent/self"), 200, `"refused service web":"ACL not found"`)
-		client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 1")
-	}
-	for _, path := range []string{"/v1/agent/check/deregister/up", "/v1/agent/service/maintenance/web?enable=false"} {
-		if got := client.status("PUT", as(agentToken, path), ""); got != 403 {
-			t.Errorf("%s with the node's token: status %d", path, got)
 		}
-	}
-	if got := client.status("PUT", as(agentToken, "/v1/catalog/deregister"), `{"Node": "c1", "CheckID": "up"}`); got != 403 {
-		t.Errorf("the node's token removes a service's check: status %d", got)
-	}
-	client.mustPut(as(rootToken, "/v1/agent/service/deregister/web"), "")
-	c.everywhere("deregistered", "web.service.consul", "")
-	client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
+		client.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
+		client.mustPut(as(webToken, "/v1/agent/service/register"), `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "up", "TTL": "1h", "Status": "passing"}}`)
+		c.everywhere("registered", "web.service.consul", "192.0.2.1")
+
+		server.revoke(webToken)
+		for _, restart := range []bool{false, true} {
+			if restart {
+				c.kill(client)
+				client = c.restartInPlace(client)
+				client.awaitRoot()
+			}
+			client.mustPut(as(rootToken, "/v1/agent/check/fail/up"), "")
+			testwait.NoError(t, "the failure arrives", func() error {
+				if k := server.node.State.Snapshot().Check("c1", "up"); k.Status != catalog.Critical {
+					return fmt.Errorf("the check is %s", k.Status)
+				}
+				return nil
+			})
+			client.mustPut(as(rootToken, "/v1/agent/check/pass/up"), "")
+			c.everywhere("recovered", "web.service.consul", "192.0.2.1")
+			client.shows(as(rootToken, "/v1/dns/explain?name=web"), 200, `cannot register instance \"web\": ACL not found`)
+			client.shows(as(rootToken, "/v1/agent/self"), 200, `"refused service web":"ACL not found"`)
+			client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 1")
+		}
+		for _, path := range []string{"/v1/agent/check/deregister/up", "/v1/agent/service/maintenance/web?enable=false"} {
+			if got := client.status("PUT", as(agentToken, path), ""); got != 403 {
+				t.Errorf("%s with the node's token: status %d", path, got)
+			}
+		}
+		if got := client.status("PUT", as(agentToken, "/v1/catalog/deregister"), `{"Node": "c1", "CheckID": "up"}`); got != 403 {
+			t.Errorf("the node's token removes a service's check: status %d", got)
+		}
+		client.mustPut(as(rootToken, "/v1/agent/service/deregister/web"), "")
+		c.everywhere("deregistered", "web.service.consul", "")
+		client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
+	})
 }
 
 // A client with laxer settings than its servers' shows nothing that they hide, also after a restart without them.
 func TestLaxClientFollowsItsServers(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
-	server.awaitRoot()
-	server.makeTokens()
-	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "x", "Address": "192.0.2.9", "Service": {"Service": "web"}}`)
-	const tokens = `, "tokens": {"agent": "` + rootToken + `", "config_file_service_registration": "` + rootToken + `", "agent_recovery": "rescue"}`
-	closed := func(client *testAgent, modes ...string) {
-		t.Helper()
-		client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
-		for _, mode := range modes {
-			client.want("GET", "/v1/catalog/services"+mode, "", 200, "{}")
-			client.shows(as(webToken, "/v1/catalog/services"+mode), 200, `"web"`)
-		}
-		client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
-		client.shows(as("rescue", "/v1/agent/self"), 200, client.name)
-		client.shows(as("rescue", "/v1/agent/members"), 200, client.name)
-		client.want("GET", "/v1/agent/members", "", 200, "[]")
-		for _, write := range [][2]string{
-			{"service/register", `{"Name": "web", "Check": {"CheckID": "up", "TTL": "1h"}}`},
-			{"check/fail/up"}, {"service/maintenance/web?enable=true"}, {"service/deregister/web"},
-		} {
-			path, body := "/v1/agent/"+write[0], write[1]
-			if got := client.status("PUT", path, body); got != 403 {
-				t.Errorf("%s at %s without a token: status %d", path, client.name, got)
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+		server.awaitRoot()
+		server.makeTokens()
+		server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "x", "Address": "192.0.2.9", "Service": {"Service": "web"}}`)
+		const tokens = `, "tokens": {"agent": "` + rootToken + `", "config_file_service_registration": "` + rootToken + `", "agent_recovery": "rescue"}`
+		closed := func(client *testAgent, modes ...string) {
+			t.Helper()
+			client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
+			for _, mode := range modes {
+				client.want("GET", "/v1/catalog/services"+mode, "", 200, "{}")
+				client.shows(as(webToken, "/v1/catalog/services"+mode), 200, `"web"`)
 			}
-			client.mustPut(as(webToken, path), body)
+			client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
+			client.shows(as("rescue", "/v1/agent/self"), 200, client.name)
+			client.shows(as("rescue", "/v1/agent/members"), 200, client.name)
+			client.want("GET", "/v1/agent/members", "", 200, "[]")
+			for _, write := range [][2]string{
+				{"service/register", `{"Name": "web", "Check": {"CheckID": "up", "TTL": "1h"}}`},
+				{"check/fail/up"}, {"service/maintenance/web?enable=true"}, {"service/deregister/web"},
+			} {
+				path, body := "/v1/agent/"+write[0], write[1]
+				if got := client.status("PUT", path, body); got != 403 {
+					t.Errorf("%s at %s without a token: status %d", path, client.name, got)
+				}
+				client.mustPut(as(webToken, path), body)
+			}
+			client.resolves("DNS", "web.service.consul", "192.0.2.9")
 		}
-		client.resolves("DNS", "web.service.consul", "192.0.2.9")
-	}
-	var clients []*testAgent
-	for name, settings := range map[string]string{"same": `, "default_policy": "deny"`, "allow": ``, "report": `, "default_policy": "deny", "report_only": true`} {
-		client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(settings + tokens), tweak: shortHold})
-		testwait.Equal(t, name+" serves reads", true, client.role.(*clientRole).following)
-		closed(client, "", "?stale", "?cached", "?consistent")
-		client.want("GET", as("rescue", "/v1/catalog/nodes"), "", 403, "ACL not found")
-		client.shows(as(rootToken, "/v1/agent/members"), 200, `"s1"`)
-		if got := client.status("PUT", "/v1/agent/force-leave/s1", ""); got != 403 {
-			t.Errorf("force-leave at %s without a token: status %d", name, got)
+		var clients []*testAgent
+		for name, settings := range map[string]string{"same": `, "default_policy": "deny"`, "allow": ``, "report": `, "default_policy": "deny", "report_only": true`} {
+			client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(settings + tokens), tweak: shortHold})
+			testwait.Equal(t, name+" serves reads", true, client.role.(*clientRole).following)
+			closed(client, "", "?stale", "?cached", "?consistent")
+			client.want("GET", as("rescue", "/v1/catalog/nodes"), "", 403, "ACL not found")
+			client.shows(as(rootToken, "/v1/agent/members"), 200, `"s1"`)
+			if got := client.status("PUT", "/v1/agent/force-leave/s1", ""); got != 403 {
+				t.Errorf("force-leave at %s without a token: status %d", name, got)
+			}
+			clients = append(clients, client)
 		}
-		clients = append(clients, client)
-	}
 
-	c.kill(server)
-	for _, client := range clients {
-		if err := client.Close(); err != nil {
-			t.Fatal(err)
+		c.kill(server)
+		for _, client := range clients {
+			if err := client.Close(); err != nil {
+				t.Fatal(err)
+			}
+			delete(c.by, client.name)
+			closed(c.restartInPlace(client), "?stale", "?cached")
 		}
-		delete(c.by, client.name)
-		closed(c.restartInPlace(client), "?stale", "?cached")
-	}
+	})
 }
 
 // A registration that the default token has allowed outlives that token.
 func TestLaxClientChangesItsDefaultToken(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
-	server.awaitRoot()
-	server.makeTokens()
-	files := aclFile(`, "tokens": {"agent": "` + rootToken + `", "default": "` + webToken + `"}`)
-	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files})
-	testwait.Equal(t, "the client serves reads", true, client.role.(*clientRole).following)
-	client.mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`)
-	c.everywhere("registered", "web.service.consul", "192.0.2.1")
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+		server.awaitRoot()
+		server.makeTokens()
+		files := aclFile(`, "tokens": {"agent": "` + rootToken + `", "default": "` + webToken + `"}`)
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files})
+		testwait.Equal(t, "the client serves reads", true, client.role.(*clientRole).following)
+		client.mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`)
+		c.everywhere("registered", "web.service.consul", "192.0.2.1")
 
-	client.mustPut(as(rootToken, "/v1/agent/token/default"), `{"Token": "`+rootToken+`"}`)
-	server.revoke(webToken)
-	client.mustPut("/v1/agent/service/maintenance/web?enable=true", "")
-	c.everywhere("in maintenance", "web.service.consul", "")
+		client.mustPut(as(rootToken, "/v1/agent/token/default"), `{"Token": "`+rootToken+`"}`)
+		server.revoke(webToken)
+		client.mustPut("/v1/agent/service/maintenance/web?enable=true", "")
+		c.everywhere("in maintenance", "web.service.consul", "")
+	})
 }
 
 // An earlier release saved the catalog without the servers' mode. The client does not guess it.
 func TestClientWithoutSavedMode(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	files := aclFile(`, "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`)
-	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: files})
-	server.awaitRoot()
-	c.external("web", "192.0.2.1")
-	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files, tweak: shortHold})
-	const services = "/v1/catalog/services?stale"
-	client.shows(services, 200, `"web"`)
-	c.kill(server)
-	if err := errors.Join(client.Close(), os.Remove(filepath.Join(client.setup.dataDir, "acl-mode"))); err != nil {
-		t.Fatal(err)
-	}
-	delete(c.by, "c1")
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		files := aclFile(`, "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`)
+		server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: files})
+		server.awaitRoot()
+		c.external("web", "192.0.2.1")
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files, tweak: shortHold})
+		const services = "/v1/catalog/services?stale"
+		client.shows(services, 200, `"web"`)
+		c.kill(server)
+		if err := errors.Join(client.Close(), os.Remove(filepath.Join(client.setup.dataDir, "acl-mode"))); err != nil {
+			t.Fatal(err)
+		}
+		delete(c.by, "c1")
 
-	client = c.restartInPlace(client)
-	client.want("GET", services, "", 500, "no server has told this agent its ACL mode yet; try again")
-	client.shows(as(rootToken, services), 200, `"web"`)
-	client.mustPut("/v1/agent/service/register", `{"Name": "db", "Check": {"CheckID": "up", "TTL": "1h"}}`)
-	client.mustPut("/v1/agent/check/pass/up", "")
-	client.mustPut(as(rootToken, "/v1/agent/service/maintenance/db?enable=true"), "")
-	client.resolves("DNS", "web.service.consul", "192.0.2.1")
-	c.restartInPlace(server)
-	client.shows(services, 200, `"web"`)
+		client = c.restartInPlace(client)
+		client.want("GET", services, "", 500, "no server has told this agent its ACL mode yet; try again")
+		client.shows(as(rootToken, services), 200, `"web"`)
+		client.mustPut("/v1/agent/service/register", `{"Name": "db", "Check": {"CheckID": "up", "TTL": "1h"}}`)
+		client.mustPut("/v1/agent/check/pass/up", "")
+		client.mustPut(as(rootToken, "/v1/agent/service/maintenance/db?enable=true"), "")
+		client.resolves("DNS", "web.service.consul", "192.0.2.1")
+		c.restartInPlace(server)
+		client.shows(services, 200, `"web"`)
+	})
 }
 
 // A client that already refuses what its servers only report leaves plain reads to them.
 func TestStrictClientForwards(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	c.start(setup{name: "s1", files: aclFile(denyWithRoot + `, "report_only": true`)}).awaitRoot()
-	c.external("web", "192.0.2.1")
-	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(denyWithRoot)})
-	client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
-	testwait.Equal(t, "the copy is current", true, client.role.(*clientRole).place.Following)
-	client.want("GET", "/v1/catalog/services?stale", "", 200, "{}")
-	if _, text := client.call("GET", "/v1/catalog/services", ""); !strings.Contains(text, `"web"`) {
-		t.Errorf("a plain read: %s", text)
-	}
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		c.start(setup{name: "s1", files: aclFile(denyWithRoot + `, "report_only": true`)}).awaitRoot()
+		c.external("web", "192.0.2.1")
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(denyWithRoot)})
+		client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
+		testwait.Equal(t, "the copy is current", true, client.role.(*clientRole).place.Following)
+		client.want("GET", "/v1/catalog/services?stale", "", 200, "{}")
+		if _, text := client.call("GET", "/v1/catalog/services", ""); !strings.Contains(text, `"web"`) {
+			t.Errorf("a plain read: %s", text)
+		}
+	})
 }
 
 // A client without an acl block follows the servers when they turn ACLs on and off.
 func TestClientFollowsAnnouncedMode(t *testing.T) {
-	scenario(t)
-	ca := newTestCA(t)
-	ca.issue("s1", certs.RoleServer)
-	ca.issue("c1", certs.RoleClient)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
-	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: ca.files("c1")})
-	c.awaitStable()
-	c.external("web", "192.0.2.1")
-	server.mustPut("/v1/kv/secret", "hidden")
-	const services = "/v1/catalog/services?stale"
-	client.shows(services, 200, `"web"`)
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		ca.issue("s1", certs.RoleServer)
+		ca.issue("c1", certs.RoleClient)
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: ca.files("c1")})
+		c.awaitStable()
+		c.external("web", "192.0.2.1")
+		server.mustPut("/v1/kv/secret", "hidden")
+		const services = "/v1/catalog/services?stale"
+		client.shows(services, 200, `"web"`)
 
-	turn := func(files map[string]string, mode string) {
-		t.Helper()
+		turn := func(files map[string]string, mode string) {
+			t.Helper()
+			c.kill(server)
+			server.setup.files = ca.files("s1")
+			maps.Copy(server.setup.files, files)
+			server = c.restartInPlace(server)
+			testwait.Equal(t, "the client's mode", mode, func() string { return client.announced.Mode().String() })
+			client.resolves("DNS in mode "+mode, "web.service.consul", "192.0.2.1")
+		}
+		turn(aclFile(denyWithRoot+`, "report_only": true`), "deny+report")
+		client.awaitRoot()
+		client.shows(services, 200, `"web"`)
+		stream, err := client.http.Get("http://" + client.Agent.http.Addrs()[0].String() + "/v1/events/stream")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stream.Body.Close()
+		events := bufio.NewReader(stream.Body)
+		if _, err := events.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+
+		turn(aclFile(denyWithRoot), "deny")
+		server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "late", "Address": "192.0.2.9"}`)
+		if rest, _ := io.ReadAll(events); strings.Contains(string(rest), "192.0.2.9") {
+			t.Errorf("a stream that was opened earlier reveals a node: %s", rest)
+		}
+		const tree = `[{"KV": {"Verb": "get-tree", "Key": ""}}]`
+		client.want("PUT", "/v1/txn", tree, 200, `{"Results":[],"Errors":null}`)
+		if _, body := client.call("PUT", as(rootToken, "/v1/txn"), tree); !strings.Contains(body, `"secret"`) {
+			t.Errorf("a transaction with a token: %s", body)
+		}
+		closed := func() {
+			t.Helper()
+			client.want("GET", services, "", 200, "{}")
+			client.want("GET", "/v1/prometheus/sd?stale", "", 200, "[]")
+			client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
+			client.shows(as(rootToken, services), 200, `"web"`)
+			client.shows("/v1/agent/members", 200, `"acl":"off"`)
+			client.resolves("DNS", "web.service.consul", "192.0.2.1")
+		}
+		closed()
 		c.kill(server)
-		server.setup.files = ca.files("s1")
-		maps.Copy(server.setup.files, files)
+		c.kill(client)
+		client = c.restartInPlace(client)
+		closed()
+
 		server = c.restartInPlace(server)
-		testwait.Equal(t, "the client's mode", mode, func() string { return client.announced.Mode().String() })
-		client.resolves("DNS in mode "+mode, "web.service.consul", "192.0.2.1")
-	}
-	turn(aclFile(denyWithRoot+`, "report_only": true`), "deny+report")
-	client.awaitRoot()
-	client.shows(services, 200, `"web"`)
-	stream, err := client.http.Get("http://" + client.Agent.http.Addrs()[0].String() + "/v1/events/stream")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stream.Body.Close()
-	events := bufio.NewReader(stream.Body)
-	if _, err := events.ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
-
-	turn(aclFile(denyWithRoot), "deny")
-	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "late", "Address": "192.0.2.9"}`)
-	if rest, _ := io.ReadAll(events); strings.Contains(string(rest), "192.0.2.9") {
-		t.Errorf("a stream that was opened earlier reveals a node: %s", rest)
-	}
-	const tree = `[{"KV": {"Verb": "get-tree", "Key": ""}}]`
-	client.want("PUT", "/v1/txn", tree, 200, `{"Results":[],"Errors":null}`)
-	if _, body := client.call("PUT", as(rootToken, "/v1/txn"), tree); !strings.Contains(body, `"secret"`) {
-		t.Errorf("a transaction with a token: %s", body)
-	}
-	closed := func() {
-		t.Helper()
-		client.want("GET", services, "", 200, "{}")
-		client.want("GET", "/v1/prometheus/sd?stale", "", 200, "[]")
-		client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
-		client.shows(as(rootToken, services), 200, `"web"`)
-		client.shows("/v1/agent/members", 200, `"acl":"off"`)
-		client.resolves("DNS", "web.service.consul", "192.0.2.1")
-	}
-	closed()
-	c.kill(server)
-	c.kill(client)
-	client = c.restartInPlace(client)
-	closed()
-
-	server = c.restartInPlace(server)
-	turn(nil, "off")
-	client.shows(services, 200, `"web"`)
+		turn(nil, "off")
+		client.shows(services, 200, `"web"`)
+	})
 }
 
 // startWithRules starts a server with default deny. Its agent token has the policy "agents" with the given rules.

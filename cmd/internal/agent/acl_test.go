@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
@@ -68,57 +70,58 @@ func (a *testAgent) awaitRoot() {
 // ACLs are turned on in a running cluster, agent by agent: first with default allow, then with default deny. Running
 // agents answer for each other's services throughout, and no agent loses a registration.
 func TestSwitchToACLs(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // one service on each of two agents
-	complete := func(when string) {
-		t.Helper()
-		for node, address := range addresses {
-			c.everywhere(when, "on-"+node+".service.consul", address)
-		}
-	}
-	for node, address := range addresses {
-		c.by[node].mustPut("/v1/agent/service/register", `{"Name": "on-`+node+`", "Address": "`+address+`"}`)
-	}
-	complete("registered")
-
-	turn := func(step string, files map[string]string) {
-		for _, name := range []string{"s1", "s2", "s3", "c1"} {
-			old, others := c.by[name], map[string]string{}
-			delete(c.by, name)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		addresses := map[string]string{"c1": "10.0.0.1", "s1": "10.0.0.2"} // one service on each of two agents
+		complete := func(when string) {
+			t.Helper()
 			for node, address := range addresses {
-				if node != name {
-					others["on-"+node+".service.consul"] = address
-				}
+				c.everywhere(when, "on-"+node+".service.consul", address)
 			}
-			stop := c.watch(step+", while "+name+" restarts", others)
-			if err := old.Close(); err != nil {
-				t.Error(err)
-			}
-			again := old.setup
-			again.files, again.after = files, old // an agent on new ports would be considered failed at first
-			c.start(again)
-			stop()
-			c.awaitStable()
-			complete(step + ", after " + name + " restarted")
 		}
-	}
-	turn("allow", aclFile(`, "enable_token_persistence": true`))
-	c.makeTokens(c.by["s2"])
-	for _, a := range c.running() {
-		a.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
-		a.mustPut(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
-	}
-	turn("deny", aclFile(`, "enable_token_persistence": true, "default_policy": "deny"`))
+		for node, address := range addresses {
+			c.by[node].mustPut("/v1/agent/service/register", `{"Name": "on-`+node+`", "Address": "`+address+`"}`)
+		}
+		complete("registered")
 
-	for _, a := range c.running() {
-		if got := a.status("PUT", "/v1/kv/a", "1"); got != 403 {
-			t.Errorf("%s: a write without a token has status %d", a.name, got)
+		turn := func(step string, files map[string]string) {
+			for _, name := range []string{"s1", "s2", "s3", "c1"} {
+				old, others := c.by[name], map[string]string{}
+				delete(c.by, name)
+				for node, address := range addresses {
+					if node != name {
+						others["on-"+node+".service.consul"] = address
+					}
+				}
+				stop := c.watch(step+", while "+name+" restarts", others)
+				if err := old.Close(); err != nil {
+					t.Error(err)
+				}
+				again := old.setup
+				again.files, again.after = files, old // an agent on new ports would be considered failed at first
+				c.start(again)
+				stop()
+				c.awaitStable()
+				complete(step + ", after " + name + " restarted")
+			}
 		}
-		if got := a.status("PUT", as(rootToken, "/v1/kv/a"), "1"); got != 200 {
-			t.Errorf("%s: a write with a token has status %d", a.name, got)
+		turn("allow", aclFile(`, "enable_token_persistence": true`))
+		c.makeTokens(c.by["s2"])
+		for _, a := range c.running() {
+			a.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
+			a.mustPut(as(rootToken, "/v1/agent/token/config_file_service_registration"), `{"Token": "`+rootToken+`"}`)
 		}
-	}
+		turn("deny", aclFile(`, "enable_token_persistence": true, "default_policy": "deny"`))
+
+		for _, a := range c.running() {
+			if got := a.status("PUT", "/v1/kv/a", "1"); got != 403 {
+				t.Errorf("%s: a write without a token has status %d", a.name, got)
+			}
+			if got := a.status("PUT", as(rootToken, "/v1/kv/a"), "1"); got != 200 {
+				t.Errorf("%s: a write with a token has status %d", a.name, got)
+			}
+		}
+	})
 }
 
 // watch resolves names on every running agent continuously until stop is called.
@@ -142,97 +145,102 @@ func (c *testCluster) watch(when string, want map[string]string) (stop func()) {
 
 // The server port authorizes forwarded requests with the token of the context, or else with the agent's own.
 func TestServerPortWithACLs(t *testing.T) {
-	scenario(t)
-	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
-	server, client := c.by["s1"], c.by["c1"]
-	server.awaitLatestLevel()
-	client.awaitRoot()
-	client.makeTokens()
+	inVirtualTime(t, func(t *virtualT) {
+		c := setup{files: aclFile(denyWithRoot)}.startCluster(t, 1, 1)
+		server, client := c.by["s1"], c.by["c1"]
+		server.awaitLatestLevel()
+		client.awaitRoot()
+		client.makeTokens()
 
-	token := &command.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
-	checked := *token
-	checked.Checked = true
-	key := &command.SetKey{Key: []byte("a"), Value: []byte("1")}
-	node := func(name string) command.Command {
-		return &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
-	}
-	for _, tc := range []struct {
-		name   string
-		secret string
-		write  command.Command
-		want   catalog.Code
-	}{
-		{"a key without a token", "", key, catalog.Denied},
-		{"a key with an unknown token", "unknown", key, catalog.Denied},
-		{"a key with that of a service", webToken, key, catalog.Denied},
-		{"a key with all permissions", rootToken, key, ""},
-		{"a node with that of agents", agentToken, node("n9"), ""},
-		{"a node with that of a service", webToken, node("n8"), catalog.Denied},
-		{"one refused command in a batch", agentToken, &command.Batch{Commands: []command.Command{node("n7"), key}}, catalog.Denied},
-		{"a token without permission", agentToken, token, catalog.Denied},
-		{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
-		{"the same within a batch", rootToken, &command.Batch{Commands: []command.Command{&checked}}, catalog.Denied},
-	} {
-		_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
-		if got := catalog.CodeOf(err); got != tc.want {
-			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
+		token := &command.ChangeACL{Change: acl.Change{DeleteToken: "10000000-0000-4000-8000-00000000000f"}}
+		checked := *token
+		checked.Checked = true
+		key := &command.SetKey{Key: []byte("a"), Value: []byte("1")}
+		node := func(name string) command.Command {
+			return &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.9"}}
 		}
-	}
-	if server.node.State.Snapshot().Node("n7") != nil {
-		t.Error("a part of a batch was written that was refused")
-	}
+		for _, tc := range []struct {
+			name   string
+			secret string
+			write  command.Command
+			want   catalog.Code
+		}{
+			{"a key without a token", "", key, catalog.Denied},
+			{"a key with an unknown token", "unknown", key, catalog.Denied},
+			{"a key with that of a service", webToken, key, catalog.Denied},
+			{"a key with all permissions", rootToken, key, ""},
+			{"a node with that of agents", agentToken, node("n9"), ""},
+			{"a node with that of a service", webToken, node("n8"), catalog.Denied},
+			{"one refused command in a batch", agentToken, &command.Batch{Commands: []command.Command{node("n7"), key}}, catalog.Denied},
+			{"a token without permission", agentToken, token, catalog.Denied},
+			{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
+			{"the same within a batch", rootToken, &command.Batch{Commands: []command.Command{&checked}}, catalog.Denied},
+		} {
+			_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
+			if got := catalog.CodeOf(err); got != tc.want {
+				t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
+			}
+		}
+		if server.node.State.Snapshot().Node("n7") != nil {
+			t.Error("a part of a batch was written that was refused")
+		}
 
-	for secret, allowed := range map[string]bool{"": false, "unknown": false, webToken: false, agentToken: true, rootToken: true} {
-		feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
-		if (err == nil) != allowed {
-			t.Errorf("the feed with token %q: %v", secret, err)
+		for secret, allowed := range map[string]bool{"": false, "unknown": false, webToken: false, agentToken: true, rootToken: true} {
+			feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
+			if (err == nil) != allowed {
+				t.Errorf("the feed with token %q: %v", secret, err)
+			}
+			if err == nil {
+				feed.Close()
+			}
 		}
-		if err == nil {
-			feed.Close()
-		}
-	}
+	})
 }
 
 // A change feed ends when its token is revoked.
 func TestFeedEndsWithItsToken(t *testing.T) {
-	c := setup{files: aclFile(denyWithRoot)}.startCluster(t, nil, 1, 1)
-	server, client := c.by["s1"], c.by["c1"]
-	server.awaitRoot()
-	server.makeTokens()
-	feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer feed.Close()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for buffer := make([]byte, 4096); err == nil; {
-			_, err = feed.Read(buffer)
+	inVirtualTime(t, func(t *virtualT) {
+		c := setup{files: aclFile(denyWithRoot)}.startCluster(t, 1, 1)
+		server, client := c.by["s1"], c.by["c1"]
+		server.awaitRoot()
+		server.makeTokens()
+		feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}()
-	server.revoke(agentToken)
-	<-ended
+		defer feed.Close()
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			for buffer := make([]byte, 4096); err == nil; {
+				_, err = feed.Read(buffer)
+			}
+		}()
+		server.revoke(agentToken)
+		<-ended
+	})
 }
 
 // An agent with a certificate from the CA gets the catalog before it has a token.
 func TestCertificateAuthorizesFeed(t *testing.T) {
-	ca := newTestCA(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	for _, name := range []string{"s1", "c1"} {
-		role, token := certs.RoleClient, ""
-		if name == "s1" {
-			role, token = certs.RoleServer, rootToken
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		for _, name := range []string{"s1", "c1"} {
+			role, token := certs.RoleClient, ""
+			if name == "s1" {
+				role, token = certs.RoleServer, rootToken
+			}
+			ca.issue(name, role)
+			s := setup{name: name, client: name != "s1", dataDir: t.TempDir(), files: ca.files(name)}
+			maps.Copy(s.files, aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "`+rootToken+`", "agent": "`+token+`"}`))
+			c.start(s)
 		}
-		ca.issue(name, role)
-		s := setup{name: name, client: name != "s1", dataDir: t.TempDir(), files: ca.files(name)}
-		maps.Copy(s.files, aclFile(`, "default_policy": "deny", "tokens": {"initial_management": "`+rootToken+`", "agent": "`+token+`"}`))
-		c.start(s)
-	}
-	c.everywhere("a certificate will do", "s1.node.consul", "127.0.0.1")
-	if got := c.by["c1"].status("PUT", "/v1/kv/a", "1"); got != 403 {
-		t.Errorf("a write without a token has status %d", got)
-	}
+		c.everywhere("a certificate will do", "s1.node.consul", c.by["s1"].addr())
+		if got := c.by["c1"].status("PUT", "/v1/kv/a", "1"); got != 403 {
+			t.Errorf("a write without a token has status %d", got)
+		}
+	})
 }
 
 // A refused registration does not block the allowed ones. Tokens of registrations are saved in separate files and
@@ -376,7 +384,7 @@ func TestDNSByToken(t *testing.T) {
 		if r == nil {
 			return err.Error()
 		}
-		return r.Rcode + " " + extended(r)
+		return dns.RcodeToString[r.Rcode] + " " + extended(r)
 	}
 	testwait.Equal(t, "without a token", "NOERROR ", answered)
 	testwait.Equal(t, "the first token", "200", func() string {

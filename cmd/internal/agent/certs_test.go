@@ -25,12 +25,12 @@ import (
 
 // testCA issues certificates into its own directory.
 type testCA struct {
-	t   *testing.T
+	t   testing.TB
 	dir string
 	ca  *certs.Authority
 }
 
-func newTestCA(t *testing.T) *testCA {
+func newTestCA(t testing.TB) *testCA {
 	t.Helper()
 	c := &testCA{t: t, dir: t.TempDir()}
 	made, err := certs.NewAuthority(certs.AuthorityOptions{Lifetime: 24 * time.Hour})
@@ -74,7 +74,7 @@ func (c *testCA) files(name string) map[string]string {
 }
 
 // secureCluster starts three servers and a client, each with a certificate named after it.
-func secureCluster(t *testing.T, ca *testCA) *testCluster {
+func secureCluster(t *virtualT, ca *testCA) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	for _, name := range []string{"s1", "s2", "s3", "c1"} {
@@ -90,131 +90,134 @@ func secureCluster(t *testing.T, ca *testCA) *testCluster {
 }
 
 func TestClusterWithTLS(t *testing.T) {
-	scenario(t)
-	ca := newTestCA(t)
-	c := secureCluster(t, ca)
-	c.external("web", "192.0.2.1")
-	c.writeKeys("k", 8)
-	c.requireKeys("k", 8)
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		c := secureCluster(t, ca)
+		c.external("web", "192.0.2.1")
+		c.writeKeys("k", 8)
+		c.requireKeys("k", 8)
 
-	// Agents without TLS, or with a certificate from another CA, are refused.
-	other := newTestCA(t)
-	other.issue("x", certs.RoleServer)
-	for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
-		a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: shortHold}.start(t)
-		testwait.Equal(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
-		if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
-			t.Errorf("%s wrote: %s", what, body)
+		// Agents without TLS, or with a certificate from another CA, are refused.
+		other := newTestCA(t)
+		other.issue("x", certs.RoleServer)
+		for what, files := range map[string]map[string]string{"plain": nil, "foreign": other.files("x")} {
+			a := setup{name: what, client: true, dataDir: t.TempDir(), files: files, join: c.addresses(), tweak: shortHold}.start(t)
+			testwait.Equal(t, what+" has met the others", "true", func() string { return fmt.Sprint(a.node.MemberByID(c.by["s1"].node.ID) != nil) })
+			if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
+				t.Errorf("%s wrote: %s", what, body)
+			}
+			if a.view().Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
+				t.Errorf("%s has a view: %+v", what, a.view().Status())
+			}
+			if err := a.Close(); err != nil {
+				t.Error(err)
+			}
 		}
-		if a.view().Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
-			t.Errorf("%s has a view: %+v", what, a.view().Status())
-		}
-		if err := a.Close(); err != nil {
-			t.Error(err)
-		}
-	}
-	c.by["c1"].want("GET", "/v1/kv/?keys&separator=-", "", 200, `["k0","k1","k2","k3","k4","k5","k6","k7"]`)
+		c.by["c1"].want("GET", "/v1/kv/?keys&separator=-", "", 200, `["k0","k1","k2","k3","k4","k5","k6","k7"]`)
+	})
 }
 
 // A server with a client certificate cannot join raft.
 func TestClientCertificateSpeaksNoRaft(t *testing.T) {
-	scenario(t)
-	ca := newTestCA(t)
-	c := secureCluster(t, ca)
-	ca.issue("s4", certs.RoleClient)
-	cfg := setup{name: "s4", expect: 3, dataDir: t.TempDir(), files: ca.files("s4"), join: c.addresses()}
-	if _, err := cfg.make(t); err == nil || !strings.Contains(err.Error(), "server.dc1.consul") {
-		t.Errorf("started, or refused for another reason: %v", err)
-	}
-	// A server that does not check its own certificate is refused by the others.
-	cfg.files["tls.json"] = strings.ReplaceAll(cfg.files["tls.json"], `"verify_server_hostname": true`, `"verify_server_hostname": false`)
-	impostor := cfg.start(t)
-	c.await("the leader refuses it", func() error {
-		if log := c.leader().log.String(); !strings.Contains(log, "the certificate is not that of server.dc1.consul") {
-			return fmt.Errorf("servers are %+v", c.leader().server().replica.Servers())
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		c := secureCluster(t, ca)
+		ca.issue("s4", certs.RoleClient)
+		cfg := setup{name: "s4", expect: 3, dataDir: t.TempDir(), files: ca.files("s4"), join: c.addresses()}
+		if _, err := cfg.make(t); err == nil || !strings.Contains(err.Error(), "server.dc1.consul") {
+			t.Errorf("started, or refused for another reason: %v", err)
 		}
-		return nil
-	})
-	if impostor.server().replica.LastIndex() > 0 || impostor.node.Ready() {
-		t.Errorf("the impostor got a log up to %d", impostor.server().replica.LastIndex())
-	}
-	mux, err := transport.Listen(impostor.transportConfig(impostor.config(), impostor.node.Self, "127.0.0.1:0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer mux.Close()
-	c.await("a server refuses it", func() error {
-		conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].raftAddr().String(), time.Second)
+		// A server that does not check its own certificate is refused by the others.
+		cfg.files["tls.json"] = strings.ReplaceAll(cfg.files["tls.json"], `"verify_server_hostname": true`, `"verify_server_hostname": false`)
+		impostor := cfg.start(t)
+		c.await("the leader refuses it", func() error {
+			if log := c.leader().log.String(); !strings.Contains(log, "the certificate is not that of server.dc1.consul") {
+				return fmt.Errorf("servers are %+v", c.leader().server().replica.Servers())
+			}
+			return nil
+		})
+		if impostor.server().replica.LastIndex() > 0 || impostor.node.Ready() {
+			t.Errorf("the impostor got a log up to %d", impostor.server().replica.LastIndex())
+		}
+		mux, err := transport.Listen(impostor.transportConfig(impostor.config(), impostor.node.Self, impostor.addr()+":0"))
 		if err != nil {
-			return err
+			t.Fatal(err)
 		}
-		defer conn.Close()
-		if log := c.by["s1"].log.String(); !strings.Contains(log, "it may not speak raft: its certificate is not that of server.dc1.consul") {
-			return errors.New(log)
+		defer mux.Close()
+		c.await("a server refuses it", func() error {
+			conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].raftAddr().String(), time.Second)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			if log := c.by["s1"].log.String(); !strings.Contains(log, "it may not speak raft: its certificate is not that of server.dc1.consul") {
+				return errors.New(log)
+			}
+			return nil
+		})
+		for _, s := range c.leader().server().replica.Servers() {
+			if s.ID == impostor.node.ID && s.Voter {
+				t.Error("the impostor votes")
+			}
 		}
-		return nil
+		c.writeKeys("k", 4)
 	})
-	for _, s := range c.leader().server().replica.Servers() {
-		if s.ID == impostor.node.ID && s.Voter {
-			t.Error("the impostor votes")
-		}
-	}
-	c.writeKeys("k", 4)
 }
 
 // All agents reload new certificates, one by one.
 func TestCertificatesAreReloaded(t *testing.T) {
-	scenario(t)
-	ca := newTestCA(t)
-	c := secureCluster(t, ca)
-	c.external("web", "192.0.2.1")
-	q := newQueryLoad(t, "web.service.consul")
-	q.begin(c.running()...)
-	for _, a := range c.running() {
-		role := certs.RoleServer
-		if a.client {
-			role = certs.RoleClient
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		c := secureCluster(t, ca)
+		c.external("web", "192.0.2.1")
+		q := newQueryLoad(t, "web.service.consul")
+		q.begin(c.running()...)
+		for _, a := range c.running() {
+			role := certs.RoleServer
+			if a.client {
+				role = certs.RoleClient
+			}
+			before := serial(t, ca.path(a.name+".pem"))
+			ca.issue(a.name, role)
+			if serial(t, ca.path(a.name+".pem")) == before {
+				t.Fatal("the same certificate")
+			}
+			if changed, err := a.Reload(); err != nil || !strings.Contains(changed, "certificates") {
+				t.Errorf("%s: %q %v", a.name, changed, err)
+			}
 		}
-		before := serial(t, ca.path(a.name+".pem"))
-		ca.issue(a.name, role)
-		if serial(t, ca.path(a.name+".pem")) == before {
-			t.Fatal("the same certificate")
+		// A broken file is refused, and changes nothing.
+		broken := c.by["s2"]
+		if err := os.WriteFile(ca.path("s2.pem"), []byte("nonsense"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		if changed, err := a.Reload(); err != nil || !strings.Contains(changed, "certificates") {
-			t.Errorf("%s: %q %v", a.name, changed, err)
+		if changed, err := broken.Reload(); err == nil {
+			t.Errorf("reloaded nonsense: %q", changed)
 		}
-	}
-	// A broken file is refused, and changes nothing.
-	broken := c.by["s2"]
-	if err := os.WriteFile(ca.path("s2.pem"), []byte("nonsense"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if changed, err := broken.Reload(); err == nil {
-		t.Errorf("reloaded nonsense: %q", changed)
-	}
-	// Server certificates name one domain and one datacenter. A reload refuses another domain on servers and clients,
-	// and another datacenter because the server would not start again.
-	for _, tc := range []struct{ name, file, want string }{
-		{"s1", `{"domain": "other"}`, "server.dc1.other"},
-		{"c1", `{"domain": "other"}`, "because of verify_server_hostname"},
-		{"s3", `{"datacenter": "dc2"}`, "would not start again with this configuration: tls of the server port: "},
-	} {
-		c.by[tc.name].write("names.json", tc.file)
-		if changed, err := c.by[tc.name].Reload(); err == nil || !strings.Contains(err.Error(), tc.want) {
-			t.Errorf("%s takes %s: %q, %v", tc.name, tc.file, changed, err)
+		// Server certificates name one domain and one datacenter. A reload refuses another domain on servers and clients,
+		// and another datacenter because the server would not start again.
+		for _, tc := range []struct{ name, file, want string }{
+			{"s1", `{"domain": "other"}`, "server.dc1.other"},
+			{"c1", `{"domain": "other"}`, "because of verify_server_hostname"},
+			{"s3", `{"datacenter": "dc2"}`, "would not start again with this configuration: tls of the server port: "},
+		} {
+			c.by[tc.name].write("names.json", tc.file)
+			if changed, err := c.by[tc.name].Reload(); err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("%s takes %s: %q, %v", tc.name, tc.file, changed, err)
+			}
 		}
-	}
-	// New connections use the new certificates.
-	q.end(c.by["s3"])
-	c.kill(c.by["s3"])
-	c.restart(c.by["s3"])
-	c.awaitStable()
-	c.writeKeys("k", 4)
-	c.requireKeys("k", 4)
-	q.requireNoFailures()
+		// New connections use the new certificates.
+		q.end(c.by["s3"])
+		c.kill(c.by["s3"])
+		c.restart(c.by["s3"])
+		c.awaitStable()
+		c.writeKeys("k", 4)
+		c.requireKeys("k", 4)
+		q.requireNoFailures()
+	})
 }
 
-func serial(t *testing.T, file string) string {
+func serial(t testing.TB, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -230,65 +233,66 @@ func serial(t *testing.T, file string) string {
 
 // A client is left out of the switch to TLS. It is alive in gossip, and announces its failures there.
 func TestClientThatReachesNoServer(t *testing.T) {
-	scenario(t)
-	ca := newTestCA(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	ca.issue("s1", certs.RoleServer)
-	ca.issue("c", certs.RoleClient)
-	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
-	var clients [2]*testAgent
-	for i := range clients {
-		clients[i] = c.start(setup{name: fmt.Sprint("c", i+1), client: true, dataDir: t.TempDir(), files: ca.files("c")})
-		clients[i].want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "Tags": ["primary"], "Address": "192.0.2.%d", "Check": {"CheckID": "web", "TTL": "1h", "Status": "passing"}}`, i+1), 200, "")
-	}
-	forgotten, other := clients[0], clients[1]
-	server.resolves("at first", "web.service.consul", "192.0.2.1 192.0.2.2")
-	viaAgent, err := forgotten.selfClient("")
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, err := viaAgent.CreateSession(t.Context(), client.Session{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	forgotten.want("PUT", "/v1/kv/leader?acquire="+id, "", 200, "true")
-
-	c.kill(forgotten)
-	withTLS := forgotten.setup.files
-	forgotten.setup.files = nil
-	forgotten = c.restartInPlace(forgotten)
-	testwait.NoError(t, "the leader knows", func() error {
-		if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); health.Reports(health.NodeCondition(h)) {
-			return fmt.Errorf("%s: %s", h.Status, h.Output)
+	inVirtualTime(t, func(t *virtualT) {
+		ca := newTestCA(t)
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		ca.issue("s1", certs.RoleServer)
+		ca.issue("c", certs.RoleClient)
+		server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: ca.files("s1")})
+		var clients [2]*testAgent
+		for i := range clients {
+			clients[i] = c.start(setup{name: fmt.Sprint("c", i+1), client: true, dataDir: t.TempDir(), files: ca.files("c")})
+			clients[i].want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "Tags": ["primary"], "Address": "192.0.2.%d", "Check": {"CheckID": "web", "TTL": "1h", "Status": "passing"}}`, i+1), 200, "")
 		}
-		return nil
+		forgotten, other := clients[0], clients[1]
+		server.resolves("at first", "web.service.consul", "192.0.2.1 192.0.2.2")
+		viaAgent, err := forgotten.selfClient("")
+		if err != nil {
+			t.Fatal(err)
+		}
+		id, err := viaAgent.CreateSession(t.Context(), client.Session{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		forgotten.want("PUT", "/v1/kv/leader?acquire="+id, "", 200, "true")
+
+		c.kill(forgotten)
+		withTLS := forgotten.setup.files
+		forgotten.setup.files = nil
+		forgotten = c.restartInPlace(forgotten)
+		testwait.NoError(t, "the leader knows", func() error {
+			if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); health.Reports(health.NodeCondition(h)) {
+				return fmt.Errorf("%s: %s", h.Status, h.Output)
+			}
+			return nil
+		})
+		server.resolves("it stays", "web.service.consul", "192.0.2.1 192.0.2.2")
+		server.want("PUT", "/v1/session/destroy/"+id, "", 200, "true")
+		server.resolves("it has lost its lock", "primary.web.service.consul", "192.0.2.2")
+		members, err := (&apibackend.Agent{Node: server.node}).Members(false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range members {
+			if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[cluster.TagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != int(api.MemberAlive) {
+				t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
+			}
+		}
+		forgotten.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
+		server.resolves("its check fails", "web.service.consul", "192.0.2.2")
+		server.shows("/v1/dns/explain?name=web", 200, "Its agent announces by gossip that a check of the instance fails")
+		server.shows("/metrics", 200, "muster_health_uncommitted_instances 1")
+		server.shows("/v1/health/checks/web?filter=Status==critical", 200, "[]")
+		forgotten.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
+		other.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
+		for _, a := range []*testAgent{server, forgotten} {
+			a.resolves("the other one fails", "web.service.consul", "192.0.2.1")
+		}
+
+		c.kill(forgotten)
+		forgotten.setup.files = withTLS
+		c.restartInPlace(forgotten)
+		other.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
+		server.resolves("it reports again", "primary.web.service.consul", "192.0.2.1 192.0.2.2")
 	})
-	server.resolves("it stays", "web.service.consul", "192.0.2.1 192.0.2.2")
-	server.want("PUT", "/v1/session/destroy/"+id, "", 200, "true")
-	server.resolves("it has lost its lock", "primary.web.service.consul", "192.0.2.2")
-	members, err := (&apibackend.Agent{Node: server.node}).Members(false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range members {
-		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[cluster.TagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != int(api.MemberAlive) {
-			t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
-		}
-	}
-	forgotten.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
-	server.resolves("its check fails", "web.service.consul", "192.0.2.2")
-	server.shows("/v1/dns/explain?name=web", 200, "Its agent announces by gossip that a check of the instance fails")
-	server.shows("/metrics", 200, "muster_health_uncommitted_instances 1")
-	server.shows("/v1/health/checks/web?filter=Status==critical", 200, "[]")
-	forgotten.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
-	other.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
-	for _, a := range []*testAgent{server, forgotten} {
-		a.resolves("the other one fails", "web.service.consul", "192.0.2.1")
-	}
-
-	c.kill(forgotten)
-	forgotten.setup.files = withTLS
-	c.restartInPlace(forgotten)
-	other.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
-	server.resolves("it reports again", "primary.web.service.consul", "192.0.2.1 192.0.2.2")
 }

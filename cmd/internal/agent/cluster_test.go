@@ -33,222 +33,231 @@ func TestClusterForms(t *testing.T) {
 }
 
 func TestAnyAgentServesAnything(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 2)
-	for _, a := range c.running() {
-		a.want("PUT", "/v1/kv/"+a.name, "by "+a.name, 200, "true")
-		a.want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name":"web-%s","Address":"192.0.2.1"}`, a.name), 200, "")
-	}
-	for _, a := range c.running() {
-		for _, b := range c.running() {
-			a.want("GET", "/v1/kv/"+b.name+"?raw", "", 200, "by "+b.name)
-			a.want("GET", "/v1/kv/"+b.name+"?raw&consistent", "", 200, "by "+b.name)
-			a.resolves("at "+a.name, "web-"+b.name+".service.consul", "192.0.2.1")
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 2)
+		for _, a := range c.running() {
+			a.want("PUT", "/v1/kv/"+a.name, "by "+a.name, 200, "true")
+			a.want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name":"web-%s","Address":"192.0.2.1"}`, a.name), 200, "")
 		}
-	}
+		for _, a := range c.running() {
+			for _, b := range c.running() {
+				a.want("GET", "/v1/kv/"+b.name+"?raw", "", 200, "by "+b.name)
+				a.want("GET", "/v1/kv/"+b.name+"?raw&consistent", "", 200, "by "+b.name)
+				a.resolves("at "+a.name, "web-"+b.name+".service.consul", "192.0.2.1")
+			}
+		}
+	})
 }
 
 func TestLeaderDies(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 2)
-	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
-	c.everywhere("before", "web.service.consul", "192.0.2.1")
-	for range 2 {
-		dead := c.leader()
-		c.kill(dead)
-		for _, a := range c.running() {
-			a.want("PUT", "/v1/kv/after", "x", 200, "true") // waits for the next leader
-			if got := a.lookup("web.service.consul"); got != "192.0.2.1" {
-				t.Errorf("%s answers %q while there is no leader", a.name, got)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 2)
+		c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
+		c.everywhere("before", "web.service.consul", "192.0.2.1")
+		for range 2 {
+			dead := c.leader()
+			c.kill(dead)
+			for _, a := range c.running() {
+				a.want("PUT", "/v1/kv/after", "x", 200, "true") // waits for the next leader
+				if got := a.lookup("web.service.consul"); got != "192.0.2.1" {
+					t.Errorf("%s answers %q while there is no leader", a.name, got)
+				}
 			}
+			c.awaitDead(dead.name)
+			c.restart(dead)
+			c.awaitStable()
 		}
-		c.awaitDead(dead.name)
-		c.restart(dead)
-		c.awaitStable()
-	}
+	})
 }
 
 // The leader detects the death of a client, and it returns at another address, without waiting for gossip probes.
 func TestDeadClientIsDropped(t *testing.T) {
-	scenario(t)
-	c := setup{tweak: func(cfg *config.Config) { cfg.Gossip.LAN.Timing.ProbeInterval = time.Hour }}.startCluster(t, nil, 3, 2)
-	c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
-	c.everywhere("before", "web.service.consul", "192.0.2.1")
-	dead := c.by["c1"]
-	c.kill(dead)
-	c.everywhere("dead", "web.service.consul", "")
-	c.restart(dead)
-	c.everywhere("back", "web.service.consul", "192.0.2.1")
+	inVirtualTime(t, func(t *virtualT) {
+		c := setup{tweak: func(cfg *config.Config) { cfg.Gossip.LAN.Timing.ProbeInterval = time.Hour }}.startCluster(t, 3, 2)
+		c.by["c1"].want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
+		c.everywhere("before", "web.service.consul", "192.0.2.1")
+		dead := c.by["c1"]
+		c.kill(dead)
+		c.everywhere("dead", "web.service.consul", "")
+		c.restart(dead)
+		c.everywhere("back", "web.service.consul", "192.0.2.1")
+	})
 }
 
 func TestLeaveIsForGood(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	gone := c.leader()
-	gone.want("PUT", "/v1/agent/leave", "", 200, "")
-	<-gone.Done()
-	if err := gone.Close(); err != nil {
-		t.Error(err)
-	}
-	gone.dead = true
-	c.awaitStable()
-	c.await("the others forget it", func() error {
-		for _, a := range c.running() {
-			if a.node.State.Snapshot().Node(gone.name) != nil {
-				return fmt.Errorf("%s knows %s", a.name, gone.name)
-			}
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		gone := c.leader()
+		gone.want("PUT", "/v1/agent/leave", "", 200, "")
+		<-gone.Done()
+		if err := gone.Close(); err != nil {
+			t.Error(err)
 		}
-		return nil
+		gone.dead = true
+		c.awaitStable()
+		c.await("the others forget it", func() error {
+			for _, a := range c.running() {
+				if a.node.State.Snapshot().Node(gone.name) != nil {
+					return fmt.Errorf("%s knows %s", a.name, gone.name)
+				}
+			}
+			return nil
+		})
 	})
 }
 
 func TestClientRebootsAlone(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 1, 1)
-	c.by["s1"].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.1","Service":{"Service":"web"}}`, 200, "true")
-	client := c.by["c1"]
-	client.resolves("before", "web.service.consul", "192.0.2.1")
-	c.kill(c.by["s1"])
-	if err := client.Close(); err != nil {
-		t.Error(err)
-	}
-	client.tweak = shortHold
-	alone := client.setup.start(t)
-	alone.resolves("with no server in reach", "web.service.consul", "192.0.2.1")
-	if s := alone.view().Status(); !s.FromDisk || s.Connected {
-		t.Errorf("status %+v", s)
-	}
-	if code, body := alone.call("GET", "/v1/kv/k", ""); code != http.StatusInternalServerError {
-		t.Errorf("a key with no server in reach: %d %s", code, body)
-	}
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 1, 1)
+		c.by["s1"].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.1","Service":{"Service":"web"}}`, 200, "true")
+		client := c.by["c1"]
+		client.resolves("before", "web.service.consul", "192.0.2.1")
+		c.kill(c.by["s1"])
+		if err := client.Close(); err != nil {
+			t.Error(err)
+		}
+		client.tweak = shortHold
+		alone := client.setup.start(t)
+		alone.resolves("with no server in reach", "web.service.consul", "192.0.2.1")
+		if s := alone.view().Status(); !s.FromDisk || s.Connected {
+			t.Errorf("status %+v", s)
+		}
+		if code, body := alone.call("GET", "/v1/kv/k", ""); code != http.StatusInternalServerError {
+			t.Errorf("a key with no server in reach: %d %s", code, body)
+		}
+	})
 }
 
 // A cluster of one server grows with copies of its configuration, and the first server returns without its disk.
 // Neither creates a second cluster. A server that finds nobody still bootstraps alone.
 func TestCopiedConfigurationMakesNoSecondCluster(t *testing.T) {
-	scenario(t)
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	server := func(name string) *testAgent {
-		return c.start(setup{name: name, expect: 1, dataDir: t.TempDir(), tweak: func(cfg *config.Config) {
-			cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
-		}})
-	}
-	first := server("s1")
-	c.writeKeys("k", 5)
-	c.awaitVoter(server("s2"))
-	c.awaitVoter(server("s3"))
-	c.awaitStable()
-	testwait.Equal(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := func(name string) *testAgent {
+			return c.start(setup{name: name, expect: 1, dataDir: t.TempDir(), tweak: func(cfg *config.Config) {
+				cfg.Autopilot.ServerStabilizationTime = 50 * time.Millisecond
+			}})
+		}
+		first := server("s1")
+		c.writeKeys("k", 5)
+		c.awaitVoter(server("s2"))
+		c.awaitVoter(server("s3"))
+		c.awaitStable()
+		testwait.Equal(t, "the rules in use", strconv.Itoa(catalog.Level), func() string { return first.reporter.Stats()["catalog"]["level"] })
 
-	c.kill(first)
-	c.awaitVoter(c.wipe(first))
-	c.awaitStable()
-	c.requireKeys("k", 5)
-	c.awaitEqualCatalogs()
+		c.kill(first)
+		c.awaitVoter(c.wipe(first))
+		c.awaitStable()
+		c.requireKeys("k", 5)
+		c.awaitEqualCatalogs()
 
-	nobody := first.node.LAN.Addr().String()
-	for _, a := range c.running() {
-		c.kill(a)
-	}
-	alone := setup{name: "s4", expect: 1, dataDir: t.TempDir(), join: []string{nobody}}.start(t)
-	testwait.NoError(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
-	if log := alone.log.String(); strings.Count(log, "new cluster bootstrapped") != 1 {
-		t.Errorf("want one new cluster in %s", log)
-	}
+		nobody := first.node.LAN.Addr().String()
+		for _, a := range c.running() {
+			c.kill(a)
+		}
+		alone := setup{name: "s4", expect: 1, dataDir: t.TempDir(), join: []string{nobody}}.start(t)
+		testwait.NoError(t, "a cluster of its own", func() error { _, err := agree([]*testAgent{alone}); return err })
+		if log := alone.log.String(); strings.Count(log, "new cluster bootstrapped") != 1 {
+			t.Errorf("want one new cluster in %s", log)
+		}
+	})
 }
 
 // An agent cannot take the name of another one while that is alive.
 func TestDuplicateName(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 2)
-	owner := c.by["c1"]
-	owner.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
-	s := owner.setup
-	s.dataDir, s.join = t.TempDir(), c.addresses()
-	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
-	duplicate := s.start(t)
-	testwait.Equal(t, "the duplicate is refused", "true", func() string {
-		return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 2)
+		owner := c.by["c1"]
+		owner.want("PUT", "/v1/agent/service/register", `{"Name":"web","Address":"192.0.2.1"}`, 200, "")
+		s := owner.setup
+		s.dataDir, s.join = t.TempDir(), c.addresses()
+		s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
+		duplicate := s.start(t)
+		testwait.Equal(t, "the duplicate is refused", "true", func() string {
+			return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
+		})
+		c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
+		for _, a := range c.running() {
+			if n := a.node.State.Snapshot().Node("c1"); n == nil || n.ID != owner.node.ID {
+				t.Errorf("%s has c1 as %+v", a.name, n)
+			}
+			if m := a.node.MemberByID(duplicate.node.ID); m != nil {
+				t.Errorf("%s has let in %+v", a.name, m)
+			}
+		}
+		c.kill(owner)
+		c.by["c1"] = duplicate
+		c.everywhere("when its owner is dead", "web.service.consul", "192.0.2.66")
+		c.awaitStable()
+		if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != duplicate.node.ID {
+			t.Errorf("c1 is %+v", n)
+		}
 	})
-	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")
-	for _, a := range c.running() {
-		if n := a.node.State.Snapshot().Node("c1"); n == nil || n.ID != owner.node.ID {
-			t.Errorf("%s has c1 as %+v", a.name, n)
-		}
-		if m := a.node.MemberByID(duplicate.node.ID); m != nil {
-			t.Errorf("%s has let in %+v", a.name, m)
-		}
-	}
-	c.kill(owner)
-	c.by["c1"] = duplicate
-	c.everywhere("when its owner is dead", "web.service.consul", "192.0.2.66")
-	c.awaitStable()
-	if n := c.by["s1"].node.State.Snapshot().Node("c1"); n.ID != duplicate.node.ID {
-		t.Errorf("c1 is %+v", n)
-	}
 }
 
 // Each agent creates, renews and destroys a session, and acquires the lock that the previous one gave up.
 func TestAnyAgentServesSessions(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	says := func(a *testAgent, method, path, body string, status int, part string) {
-		t.Helper()
-		if code, got := a.call(method, path, body); code != status || !strings.Contains(got, part) {
-			t.Errorf("%s: %s %s: %d %s, want %d and %q", a.name, method, path, code, got, status, part)
-		}
-	}
-	for _, a := range c.running() {
-		c.await("the leader adds serfHealth, which a session needs", func() error {
-			if a.node.State.Snapshot().Check(a.name, catalog.SerfHealth) == nil {
-				return fmt.Errorf("%s has none", a.name)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		says := func(a *testAgent, method, path, body string, status int, part string) {
+			t.Helper()
+			if code, got := a.call(method, path, body); code != status || !strings.Contains(got, part) {
+				t.Errorf("%s: %s %s: %d %s, want %d and %q", a.name, method, path, code, got, status, part)
 			}
-			return nil
-		})
-		status, body := a.call("PUT", "/v1/session/create", `{"TTL": "10s", "LockDelay": "0s"}`)
-		var made struct{ ID string }
-		if err := json.Unmarshal([]byte(body), &made); err != nil || status != 200 {
-			t.Fatalf("create: %d %s", status, body)
 		}
-		says(a, "PUT", "/v1/session/renew/"+made.ID, "", 200, made.ID)
-		a.want("PUT", "/v1/kv/lead?acquire="+made.ID, "", 200, "true")
-		says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "check-session", "Key": "lead", "Session": "`+made.ID+`"}}, {"KV": {"Verb": "set", "Key": "done"}}]`, 200, made.ID)
-		says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "done"}}, {"KV": {"Verb": "check-not-exists", "Key": "done"}}]`, 409, "exists")
-		a.want("PUT", "/v1/session/destroy/"+made.ID, "", 200, "true")
-		says(a, "PUT", "/v1/session/renew/"+made.ID, "", 404, "not found")
-	}
-	if _, body := c.leader().call("GET", "/v1/kv/lead", ""); !strings.Contains(body, `"LockIndex":4`) {
-		t.Errorf("after four holders: %s", body)
-	}
+		for _, a := range c.running() {
+			c.await("the leader adds serfHealth, which a session needs", func() error {
+				if a.node.State.Snapshot().Check(a.name, catalog.SerfHealth) == nil {
+					return fmt.Errorf("%s has none", a.name)
+				}
+				return nil
+			})
+			status, body := a.call("PUT", "/v1/session/create", `{"TTL": "10s", "LockDelay": "0s"}`)
+			var made struct{ ID string }
+			if err := json.Unmarshal([]byte(body), &made); err != nil || status != 200 {
+				t.Fatalf("create: %d %s", status, body)
+			}
+			says(a, "PUT", "/v1/session/renew/"+made.ID, "", 200, made.ID)
+			a.want("PUT", "/v1/kv/lead?acquire="+made.ID, "", 200, "true")
+			says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "check-session", "Key": "lead", "Session": "`+made.ID+`"}}, {"KV": {"Verb": "set", "Key": "done"}}]`, 200, made.ID)
+			says(a, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "done"}}, {"KV": {"Verb": "check-not-exists", "Key": "done"}}]`, 409, "exists")
+			a.want("PUT", "/v1/session/destroy/"+made.ID, "", 200, "true")
+			says(a, "PUT", "/v1/session/renew/"+made.ID, "", 404, "not found")
+		}
+		if _, body := c.leader().call("GET", "/v1/kv/lead", ""); !strings.Contains(body, `"LockIndex":4`) {
+			t.Errorf("after four holders: %s", body)
+		}
+	})
 }
 
 // When its server dies, a client resumes the feed by index at another server, without a full resync.
 func TestViewIsResumed(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 2)
-	c.external("web", "192.0.2.1")
-	client := c.by["c1"]
-	before := client.view().Status()
-	server := c.following(client)
-	if server.node.IsLeader() {
-		// This tests the feed, not the election.
-		if err := server.server().replica.TransferLeadership(t.Context(), ""); err != nil {
-			t.Fatal(err)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 2)
+		c.external("web", "192.0.2.1")
+		client := c.by["c1"]
+		before := client.view().Status()
+		server := c.following(client)
+		if server.node.IsLeader() {
+			// This tests the feed, not the election.
+			if err := server.server().replica.TransferLeadership(t.Context(), ""); err != nil {
+				t.Fatal(err)
+			}
+			c.awaitStable()
 		}
-		c.awaitStable()
-	}
-	q := newQueryLoad(t, "web.service.consul")
-	q.begin(client)
-	c.kill(server)
-	c.awaitOtherFeed(client, server)
-	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
-	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	after := client.view().Status()
-	if after.Resyncs != before.Resyncs || after.Index <= before.Index {
-		t.Errorf("%+v, was %+v", after, before)
-	}
-	q.requireNoFailures()
-	c.awaitEqualCatalogs()
+		q := newQueryLoad(t, "web.service.consul")
+		q.begin(client)
+		c.kill(server)
+		c.awaitOtherFeed(client, server)
+		c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
+		client.resolves("from another server", "db.service.consul", "192.0.2.2")
+		after := client.view().Status()
+		if after.Resyncs != before.Resyncs || after.Index <= before.Index {
+			t.Errorf("%+v, was %+v", after, before)
+		}
+		q.requireNoFailures()
+		c.awaitEqualCatalogs()
+	})
 }
 
 // awaitOtherFeed waits until a client reads its feed from another server than old.
@@ -281,30 +290,31 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 
 // A client moves to another server when its feed goes silent.
 func TestFrozenFeed(t *testing.T) {
-	scenario(t)
-	n := newTestNetwork()
-	c := setup{}.startCluster(t, n, 3, 1)
-	c.external("web", "192.0.2.1")
-	client := c.by["c1"]
-	before := client.view().Status()
-	server := c.following(client)
-	n.cutBetween("c1", server.name)
-	c.awaitOtherFeed(client, server)
-	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
-	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	if after := client.view().Status(); after.Resyncs != before.Resyncs {
-		t.Errorf("%+v, was %+v", after, before)
-	}
+	inVirtualTime(t, func(t *virtualT) {
+		c := setup{}.startCluster(t, 3, 1)
+		c.external("web", "192.0.2.1")
+		client := c.by["c1"]
+		before := client.view().Status()
+		server := c.following(client)
+		t.cutBetween("c1", server.name)
+		c.awaitOtherFeed(client, server)
+		c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
+		client.resolves("from another server", "db.service.consul", "192.0.2.2")
+		if after := client.view().Status(); after.Resyncs != before.Resyncs {
+			t.Errorf("%+v, was %+v", after, before)
+		}
+	})
 }
 
 // Every committed change reaches the DNS answers of the clients.
 func TestChangesShowEverywhere(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 2)
-	leader := c.leader()
-	for i := range 200 {
-		c.changeAndResolve(leader, i)
-	}
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 2)
+		leader := c.leader()
+		for i := range 200 {
+			c.changeAndResolve(leader, i)
+		}
+	})
 }
 
 // changeAndResolve commits the ith address of a service, and waits until both clients answer with it.

@@ -19,45 +19,46 @@ import (
 
 // Everything that a server and a client write is private, even in a world-readable or world-writable data directory.
 func TestDataDirIsPrivate(t *testing.T) {
-	scenario(t)
-	const warning = "data directory can be written to by others"
-	dirs := map[string]os.FileMode{"s1": 0o755, "c1": 0o777}
-	c := &testCluster{t: t, by: map[string]*testAgent{}}
-	for _, name := range []string{"s1", "c1"} {
-		dir := t.TempDir()
-		if err := os.Chmod(dir, dirs[name]); err != nil { // regardless of the umask
-			t.Fatal(err)
+	inVirtualTime(t, func(t *virtualT) {
+		const warning = "data directory can be written to by others"
+		dirs := map[string]os.FileMode{"s1": 0o755, "c1": 0o777}
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		for _, name := range []string{"s1", "c1"} {
+			dir := t.TempDir()
+			if err := os.Chmod(dir, dirs[name]); err != nil { // regardless of the umask
+				t.Fatal(err)
+			}
+			c.start(setup{name: name, client: name == "c1", expect: 1, dataDir: dir, tweak: func(cfg *config.Config) {
+				cfg.Gossip.Key, cfg.RaftSnapshotThreshold = make([]byte, 32), 8
+			}})
 		}
-		c.start(setup{name: name, client: name == "c1", expect: 1, dataDir: dir, tweak: func(cfg *config.Config) {
-			cfg.Gossip.Key, cfg.RaftSnapshotThreshold = make([]byte, 32), 8
-		}})
-	}
-	c.awaitStable()
-	c.writeKeys("k", 20)
-	for name, a := range c.by {
-		a.want("PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Check":{"TTL":"10s"}}`, 200, "")
-		if warned := strings.Contains(a.log.String(), warning); warned != (name == "c1") {
-			t.Errorf("%s: warned %t", name, warned)
-		}
-	}
-	for name, a := range c.by {
-		if err := a.Close(); err != nil {
-			t.Error(err)
-		}
-		seen := privateBelow(t, a.dataDir, dirs[name])
-		t.Logf("%s: %s", name, strings.Join(seen, " "))
-		for _, part := range map[string][]string{
-			"s1": {"node-id", "raft/wal/", "gossip/keyring.json", "gossip-wan/", "local/"}, "c1": {"node-id", "view/dc1", "gossip/keyring.json", "local/"},
-		}[name] {
-			if !strings.Contains(strings.Join(seen, " "), part) {
-				t.Errorf("%s wrote no %s", name, part)
+		c.awaitStable()
+		c.writeKeys("k", 20)
+		for name, a := range c.by {
+			a.want("PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Check":{"TTL":"10s"}}`, 200, "")
+			if warned := strings.Contains(a.log.String(), warning); warned != (name == "c1") {
+				t.Errorf("%s: warned %t", name, warned)
 			}
 		}
-	}
+		for name, a := range c.by {
+			if err := a.Close(); err != nil {
+				t.Error(err)
+			}
+			seen := privateBelow(t, a.dataDir, dirs[name])
+			t.Logf("%s: %s", name, strings.Join(seen, " "))
+			for _, part := range map[string][]string{
+				"s1": {"node-id", "raft/wal/", "gossip/keyring.json", "gossip-wan/", "local/"}, "c1": {"node-id", "view/dc1", "gossip/keyring.json", "local/"},
+			}[name] {
+				if !strings.Contains(strings.Join(seen, " "), part) {
+					t.Errorf("%s wrote no %s", name, part)
+				}
+			}
+		}
+	})
 }
 
 // privateBelow checks the modes of a directory and its contents, and returns the paths in it.
-func privateBelow(t *testing.T, dir string, mode os.FileMode) (seen []string) {
+func privateBelow(t testing.TB, dir string, mode os.FileMode) (seen []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -291,8 +292,8 @@ func writtenDirs(t *testing.T) (written []writtenDir) {
 		"watch.json": `{"enable_local_script_checks": true, "watches": [{"type": "services", "args": ["/bin/true"]}]}`,
 		"snap.json":  `{"snapshot_agent": {"interval": "1s", "retain": 2}}`,
 	}
-	dc1 := setup{files: files}.startCluster(t, nil, 1, 1)
-	dc2 := setup{files: files, dc: "dc2"}.startCluster(t, nil, 1, 0)
+	dc1 := setup{files: files}.startCluster(t, 1, 1)
+	dc2 := setup{files: files, dc: "dc2"}.startCluster(t, 1, 0)
 	dc1.joinWAN(dc2)
 	for _, a := range dc1.running() {
 		for _, name := range []string{"web", "db"} {

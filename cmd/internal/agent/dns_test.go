@@ -13,22 +13,23 @@ import (
 
 // A query that arrives while an agent starts waits for the catalog.
 func TestQueriesWaitForTheCatalog(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 1, 0)
-	server := c.by["s1"]
-	server.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
-	for range 3 {
-		c.kill(server)
-		server = c.restart(server)
-		if got := server.lookup("web.service.consul"); got != "192.0.2.1" {
-			t.Errorf("after a restart: %q", got)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 1, 0)
+		server := c.by["s1"]
+		server.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
+		for range 3 {
+			c.kill(server)
+			server = c.restart(server)
+			if got := server.lookup("web.service.consul"); got != "192.0.2.1" {
+				t.Errorf("after a restart: %q", got)
+			}
 		}
-	}
-	// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
-	alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
-	if got := alone.lookup("web.service.consul"); !strings.Contains(got, "server misbehaving") {
-		t.Errorf("a client without peers answers %q", got)
-	}
+		// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
+		alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
+		if got := alone.lookup("web.service.consul"); !strings.Contains(got, "server misbehaving") {
+			t.Errorf("a client without peers answers %q", got)
+		}
+	})
 }
 
 // explain calls /v1/dns/explain.
@@ -178,54 +179,55 @@ func TestURLsAreStoredAndLeftOutOfDNS(t *testing.T) {
 
 // Every agent keeps the braked instances in its answers, across leader changes, until the brake is lifted.
 func TestBrakeInACluster(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	c1 := c.by["c1"]
-	const all = "192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4"
-	for n := 1; n <= 4; n++ {
-		c1.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","Address":"192.0.2.%d",
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		c1 := c.by["c1"]
+		const all = "192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4"
+		for n := 1; n <= 4; n++ {
+			c1.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","Address":"192.0.2.%d",
 			"Service":{"Service":"web","Guard":{"BrakePercent":50,"BrakeWindow":"1h"}},"Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":"passing"}}`, n, n), 200, "true")
-	}
-	c.everywhere("all well", "web.service.consul", all)
-	turn := func(n int, status string) {
-		t.Helper()
-		a := c.running()[n%len(c.running())]
-		a.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","SkipNodeUpdate":true,"Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":%q}}`, n, status), 200, "true")
-	}
-	braked := func(when, want string) {
-		t.Helper()
-		for _, a := range c.running() {
-			testwait.Equal(t, when+": brakes at "+a.name, want, func() string {
-				brakes, _ := a.node.State.Snapshot().Brakes()
-				var out []string
-				for _, b := range brakes {
-					out = append(out, fmt.Sprintf("%s %d/%d lifted %t", b.Service, b.Failed, b.Of, b.Lifted))
-				}
-				return strings.Join(out, " ")
-			})
 		}
-	}
-	turn(1, "critical")
-	c.everywhere("one failed", "web.service.consul", "192.0.2.2 192.0.2.3 192.0.2.4")
-	turn(2, "critical")
-	turn(3, "critical")
-	c.everywhere("too many failed", "web.service.consul", all)
-	braked("too many failed", "web 3/4 lifted false")
+		c.everywhere("all well", "web.service.consul", all)
+		turn := func(n int, status string) {
+			t.Helper()
+			a := c.running()[n%len(c.running())]
+			a.want("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node":"ext-%d","SkipNodeUpdate":true,"Check":{"CheckID":"up","Name":"up","ServiceID":"web","Status":%q}}`, n, status), 200, "true")
+		}
+		braked := func(when, want string) {
+			t.Helper()
+			for _, a := range c.running() {
+				testwait.Equal(t, when+": brakes at "+a.name, want, func() string {
+					brakes, _ := a.node.State.Snapshot().Brakes()
+					var out []string
+					for _, b := range brakes {
+						out = append(out, fmt.Sprintf("%s %d/%d lifted %t", b.Service, b.Failed, b.Of, b.Lifted))
+					}
+					return strings.Join(out, " ")
+				})
+			}
+		}
+		turn(1, "critical")
+		c.everywhere("one failed", "web.service.consul", "192.0.2.2 192.0.2.3 192.0.2.4")
+		turn(2, "critical")
+		turn(3, "critical")
+		c.everywhere("too many failed", "web.service.consul", all)
+		braked("too many failed", "web 3/4 lifted false")
 
-	old := c.leader()
-	c.kill(old)
-	c.leader()
-	c.everywhere("the leader died", "web.service.consul", all)
-	turn(4, "critical")
-	c.everywhere("the last failed", "web.service.consul", all)
-	braked("the leader died", "web 3/4 lifted false")
-	c.restart(old)
-	c.awaitStable()
-	c.everywhere("the leader returned", "web.service.consul", all)
-	braked("the leader returned", "web 3/4 lifted false")
+		old := c.leader()
+		c.kill(old)
+		c.leader()
+		c.everywhere("the leader died", "web.service.consul", all)
+		turn(4, "critical")
+		c.everywhere("the last failed", "web.service.consul", all)
+		braked("the leader died", "web 3/4 lifted false")
+		c.restart(old)
+		c.awaitStable()
+		c.everywhere("the leader returned", "web.service.consul", all)
+		braked("the leader returned", "web 3/4 lifted false")
 
-	c1.want("PUT", "/v1/operator/brake/lift?service=web", "", 200, "true")
-	c.everywhere("lifted", "web.service.consul", "")
-	turn(4, "passing")
-	c.everywhere("one is back", "web.service.consul", "192.0.2.4")
+		c1.want("PUT", "/v1/operator/brake/lift?service=web", "", 200, "true")
+		c.everywhere("lifted", "web.service.consul", "")
+		turn(4, "passing")
+		c.everywhere("one is back", "web.service.consul", "192.0.2.4")
+	})
 }

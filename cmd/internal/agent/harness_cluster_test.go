@@ -16,22 +16,21 @@ import (
 
 // testCluster runs the agents of one datacenter in this process.
 type testCluster struct {
-	t   testing.TB
-	by  map[string]*testAgent
-	net *testNetwork // nil: the host's network
+	t  testing.TB
+	by map[string]*testAgent
 }
 
 // startCluster starts servers s1.. and clients c1.., optionally in the given order, and waits until the cluster is
 // stable.
 func startCluster(t testing.TB, servers, clients int, order ...string) *testCluster {
 	t.Helper()
-	return setup{}.startCluster(t, nil, servers, clients, order...)
+	return setup{}.startCluster(t, servers, clients, order...)
 }
 
-// startCluster starts agents with the settings of s, on n unless it is nil.
-func (s setup) startCluster(t testing.TB, n *testNetwork, servers, clients int, order ...string) *testCluster {
+// startCluster starts agents with the settings of s.
+func (s setup) startCluster(t testing.TB, servers, clients int, order ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, by: map[string]*testAgent{}, net: n}
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	if order == nil {
 		for i := range servers {
 			order = append(order, fmt.Sprintf("s%d", i+1))
@@ -52,14 +51,8 @@ func (s setup) startCluster(t testing.TB, n *testNetwork, servers, clients int, 
 func (c *testCluster) start(s setup) *testAgent {
 	c.t.Helper()
 	s.join = c.addresses()
-	if c.net != nil {
-		s.network = c.net.of(s.networkName())
-	}
 	a := s.start(c.t)
 	c.by[s.name] = a
-	if c.net != nil {
-		c.net.place(a)
-	}
 	return a
 }
 

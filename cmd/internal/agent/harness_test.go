@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -12,16 +11,15 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
 	"go.uber.org/goleak"
 
 	"muster/catalog"
@@ -31,19 +29,13 @@ import (
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
-	"muster/dns/client"
 )
 
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
 // intervals on a busy machine.
 func TestMain(m *testing.M) {
-	// The clusters mostly wait for real timers, so more of them than cores can run at once. The race detector makes them
-	// CPU-bound. The command line is parsed later and overrides this.
-	if !raceEnabled() {
-		if err := flag.Set("test.parallel", strconv.Itoa(max(runtime.GOMAXPROCS(0), 6))); err != nil {
-			panic(err)
-		}
-	}
+	prepareResolver()
+
 	code := m.Run()
 	if code == 0 {
 		var err error
@@ -60,12 +52,22 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// prepareResolver lets Go's resolver make its global channels, with a lookup that sends nothing. If a test in virtual
+// time made them, any other test that used them would panic.
+func prepareResolver() {
+	r := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, net.ErrClosed
+	}}
+	_, _ = r.LookupHost(context.Background(), "name.invalid.")
+}
+
 func raceEnabled() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// scenario marks a test that waits for real timers. It runs in parallel with the others, and -short skips it.
+// scenario marks a test that needs real sockets or processes, and so waits for real timers.
+// It runs in parallel with the others, and -short skips it.
 func scenario(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -73,6 +75,8 @@ func scenario(t *testing.T) {
 	}
 	t.Parallel()
 }
+
+var loopback = netip.MustParseAddr("127.0.0.1")
 
 // portsUsed counts the ports that freshPort has tried.
 var portsUsed atomic.Int64
@@ -82,6 +86,10 @@ var portsUsed atomic.Int64
 // could not restart in place.
 func freshPort(t testing.TB) int {
 	t.Helper()
+	if v, virtual := t.(*virtualT); virtual {
+		return v.freshPort()
+	}
+
 	const first, count = 10000, 20000
 	for range count {
 		port := first + (os.Getpid()*4001+int(portsUsed.Add(1)))%count // other test processes start elsewhere
@@ -110,6 +118,9 @@ type testAgent struct {
 	http *http.Client
 	log  *logBuffer
 	dead bool // killed, so Close may fail
+
+	host     *virtualHost    // nil: this machine
+	programs sockets.Network // of the programs on its host, which use HTTP and DNS
 }
 
 // setup holds what a test chooses about an agent. Everything else has its production default.
@@ -122,8 +133,8 @@ type setup struct {
 	join    []string // retry_join
 	files   map[string]string
 	tweak   func(*config.Config)
-	network sockets.Network
-	after   *testAgent // take over this agent's server and gossip ports; nil: new ports
+	network sockets.Network // only in real time
+	after   *testAgent      // take over this agent's host, and its server and gossip ports; nil: new ports
 
 	configDir string // empty: a new one
 }
@@ -149,12 +160,13 @@ func (s setup) start(t testing.TB) *testAgent {
 // make builds an agent without starting it, and returns the error of New.
 func (s setup) make(t testing.TB) (*testAgent, error) {
 	t.Helper()
-	a := &testAgent{t: t, setup: s, dir: t.TempDir(), http: &http.Client{Transport: &http.Transport{}}}
+	a := &testAgent{t: t, setup: s, dir: t.TempDir()}
 	a.dir = cmp.Or(s.configDir, a.dir)
 	for name, text := range s.files {
 		a.write(name, text)
 	}
 	name := cmp.Or(s.name, "n1")
+	addr, network := a.placeOnHost(name)
 	flags := map[string]any{"node_name": name, "ports.dns": 0, "ports.http": 0, "ports.server": 0, "ports.serf_lan": 0, "ports.serf_wan": 0}
 	if s.join != nil {
 		flags["retry_join"] = s.join
@@ -168,11 +180,14 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 			flags["ports.serf_wan"] = s.after.node.WAN.Addr().Port()
 		}
 	}
+	if a.host != nil {
+		flags["bind_addr"] = addr.String()
+	}
 	if s.dc != "" {
 		flags["datacenter"] = s.dc
 	}
 	if s.dataDir != "" {
-		flags["data_dir"], flags["server"], flags["bind_addr"] = s.dataDir, !s.client, "127.0.0.1"
+		flags["data_dir"], flags["server"], flags["bind_addr"] = s.dataDir, !s.client, addr.String()
 		if s.expect > 0 && !s.client {
 			flags["bootstrap_expect"] = s.expect
 		} else if !s.client {
@@ -196,7 +211,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	}
 	log := &logBuffer{}
 	a.log = log
-	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: s.network})
+	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: network})
 	if err != nil {
 		return nil, err
 	}
@@ -211,6 +226,33 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	})
 	return a, nil
 }
+
+// placeOnHost chooses the host of an agent that is not built yet. It returns the agent's address and network.
+func (a *testAgent) placeOnHost(name string) (netip.Addr, sockets.Network) {
+	a.http = &http.Client{Transport: &http.Transport{DialContext: a.dial}}
+
+	v, virtual := a.t.(*virtualT)
+	if !virtual {
+		a.programs = sockets.System{}
+		return loopback, a.network
+	}
+
+	if a.after != nil {
+		a.host = a.after.host
+	} else {
+		a.host = v.host(hostName(name, a.dc))
+	}
+	a.programs = a.host.Start()
+	return a.host.addr, a.host.Start()
+}
+
+// dial connects as a program on the agent's host does.
+func (a *testAgent) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return a.programs.Dial(ctx, new(net.Dialer), network, address)
+}
+
+// addr returns the IP address that the agent advertises.
+func (a *testAgent) addr() string { return a.config().AdvertiseAddr.String() }
 
 // logBuffer is a log that tests read while agents write it.
 type logBuffer struct {
@@ -240,7 +282,7 @@ func (a *testAgent) write(name, text string) {
 // lookup resolves a name at this agent. It returns the sorted addresses, "" for a missing name, or the error text.
 func (a *testAgent) lookup(name string) string {
 	r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, a.dns.Addrs()[0].String())
+		return a.dial(ctx, network, a.dns.Addrs()[0].String())
 	}}
 	addrs, err := r.LookupHost(a.t.Context(), name+".")
 	if dnsErr, ok := err.(*net.DNSError); ok && dnsErr.IsNotFound {
@@ -362,26 +404,38 @@ func (a *testAgent) logged(parts ...string) {
 }
 
 // ask sends an A query to this agent. It returns an error unless the reply has addresses.
-func (a *testAgent) ask(ctx context.Context, name string) (*client.Reply, error) {
-	r, err := client.Query(ctx, a.DNSAddrs()[0].String(), name, "A", client.Options{})
+func (a *testAgent) ask(ctx context.Context, name string) (*dns.Msg, error) {
+	conn, err := a.dial(ctx, "udp", a.DNSAddrs()[0].String())
 	if err != nil {
 		return nil, err
 	}
-	if r.Rcode != "NOERROR" || len(r.Answer) == 0 {
-		return r, fmt.Errorf("%s with %d answers, %v", r.Rcode, len(r.Answer), r.EDNS.Errors)
+	defer conn.Close()
+
+	query := new(dns.Msg).SetQuestion(name+".", dns.TypeA).SetEdns0(1232, false)
+	client := dns.Client{Timeout: 5 * time.Second}
+	r, _, err := client.ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+	if err != nil {
+		return nil, err
+	}
+	if r.Rcode != dns.RcodeSuccess || len(r.Answer) == 0 {
+		return r, fmt.Errorf("%s with %d answers, extended errors %q", dns.RcodeToString[r.Rcode], len(r.Answer), extended(r))
 	}
 	return r, nil
 }
 
 // extended returns the codes of a reply's extended DNS errors, separated by spaces.
-func extended(r *client.Reply) string {
-	var out []string
-	if r != nil && r.EDNS != nil {
-		for _, e := range r.EDNS.Errors {
-			out = append(out, fmt.Sprint(e.Code))
+func extended(r *dns.Msg) string {
+	if r == nil || r.IsEdns0() == nil {
+		return ""
+	}
+
+	var codes []string
+	for _, option := range r.IsEdns0().Option {
+		if e, is := option.(*dns.EDNS0_EDE); is {
+			codes = append(codes, fmt.Sprint(e.InfoCode))
 		}
 	}
-	return strings.Join(out, " ")
+	return strings.Join(codes, " ")
 }
 
 // queryLoad queries agents for a name continuously and records failures.

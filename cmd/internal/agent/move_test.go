@@ -32,20 +32,21 @@ func TestStranded(t *testing.T) {
 
 // Releases up to 0.2.0 saved an agent's address only in its catalog.
 func TestPublishedAddr(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 1, 1)
-	c.awaitEqualCatalogs()
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 1, 1)
+		c.awaitEqualCatalogs()
 
-	for _, a := range c.running() {
-		cfg := a.config()
-		if err := a.Close(); err != nil {
-			t.Fatal(err)
+		for _, a := range c.running() {
+			cfg := a.config()
+			if err := a.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if got := PublishedAddr(slog.Default(), false)(cfg); got != cfg.AdvertiseAddr {
+				t.Errorf("%s had %v, want %v", cfg.NodeName, got, cfg.AdvertiseAddr)
+			}
+			if got := PublishedAddr(slog.Default(), true)(cfg); got.IsValid() == cfg.Server {
+				t.Errorf("agent -check finds %v at %s: it must read a client's copy, and leave a server's log alone", got, cfg.NodeName)
+			}
 		}
-		if got := PublishedAddr(slog.Default(), false)(cfg); got != cfg.AdvertiseAddr {
-			t.Errorf("%s had %v, want %v", cfg.NodeName, got, cfg.AdvertiseAddr)
-		}
-		if got := PublishedAddr(slog.Default(), true)(cfg); got.IsValid() == cfg.Server {
-			t.Errorf("agent -check finds %v at %s: it must read a client's copy, and leave a server's log alone", got, cfg.NodeName)
-		}
-	}
+	})
 }

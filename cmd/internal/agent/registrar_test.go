@@ -118,48 +118,50 @@ func TestListenerWatchCanBeTurnedOff(t *testing.T) {
 
 // When a registration call returns, the agent's DNS and the catalog show the change.
 func TestReadYourOwnWrites(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	for _, a := range []*testAgent{c.by["c1"], c.servers()[0], c.servers()[1]} {
-		const web = "web.service.consul"
-		for i, step := range []struct{ path, body, address string }{
-			{"/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "ttl", "TTL": "1m", "Status": "passing"}}`, "192.0.2.1"},
-			{"/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.2", "Check": {"CheckID": "ttl", "TTL": "1m", "Status": "passing"}}`, "192.0.2.2"},
-			{"/v1/agent/check/fail/ttl", "", ""},
-			{"/v1/agent/check/pass/ttl", "", "192.0.2.2"},
-			{"/v1/agent/check/fail/ttl", "", ""},
-			{"/v1/agent/check/pass/ttl", "", "192.0.2.2"},
-			{"/v1/agent/maintenance?enable=true", "", ""},
-			{"/v1/agent/maintenance?enable=false", "", "192.0.2.2"},
-			{"/v1/agent/service/maintenance/web?enable=true", "", ""},
-			{"/v1/agent/service/maintenance/web?enable=false", "", "192.0.2.2"},
-			{"/v1/agent/check/register", `{"Name": "more", "ServiceID": "web", "TTL": "1m"}`, ""},
-			{"/v1/agent/check/deregister/more", "", "192.0.2.2"},
-			{"/v1/agent/service/deregister/web", "", ""},
-		} {
-			if code, body := a.call("PUT", step.path, step.body); code != 200 {
-				t.Fatalf("%s: %d %s", step.path, code, body)
-			}
-			if got := a.lookup(web); got != step.address {
-				t.Errorf("%s, step %d, %s: DNS says %q, want %q", a.name, i, step.path, got, step.address)
-			}
-			if _, body := a.call("GET", "/v1/health/service/web?passing", ""); strings.Contains(body, `"Address":"192`) != (step.address != "") {
-				t.Errorf("%s, step %d, %s: the catalog says %s", a.name, i, step.path, body)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		for _, a := range []*testAgent{c.by["c1"], c.servers()[0], c.servers()[1]} {
+			const web = "web.service.consul"
+			for i, step := range []struct{ path, body, address string }{
+				{"/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1", "Check": {"CheckID": "ttl", "TTL": "1m", "Status": "passing"}}`, "192.0.2.1"},
+				{"/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.2", "Check": {"CheckID": "ttl", "TTL": "1m", "Status": "passing"}}`, "192.0.2.2"},
+				{"/v1/agent/check/fail/ttl", "", ""},
+				{"/v1/agent/check/pass/ttl", "", "192.0.2.2"},
+				{"/v1/agent/check/fail/ttl", "", ""},
+				{"/v1/agent/check/pass/ttl", "", "192.0.2.2"},
+				{"/v1/agent/maintenance?enable=true", "", ""},
+				{"/v1/agent/maintenance?enable=false", "", "192.0.2.2"},
+				{"/v1/agent/service/maintenance/web?enable=true", "", ""},
+				{"/v1/agent/service/maintenance/web?enable=false", "", "192.0.2.2"},
+				{"/v1/agent/check/register", `{"Name": "more", "ServiceID": "web", "TTL": "1m"}`, ""},
+				{"/v1/agent/check/deregister/more", "", "192.0.2.2"},
+				{"/v1/agent/service/deregister/web", "", ""},
+			} {
+				if code, body := a.call("PUT", step.path, step.body); code != 200 {
+					t.Fatalf("%s: %d %s", step.path, code, body)
+				}
+				if got := a.lookup(web); got != step.address {
+					t.Errorf("%s, step %d, %s: DNS says %q, want %q", a.name, i, step.path, got, step.address)
+				}
+				if _, body := a.call("GET", "/v1/health/service/web?passing", ""); strings.Contains(body, `"Address":"192`) != (step.address != "") {
+					t.Errorf("%s, step %d, %s: the catalog says %s", a.name, i, step.path, body)
+				}
 			}
 		}
-	}
+	})
 }
 
 // Without a leader, a registration succeeds and is synced later.
 func TestRegisterWithoutLeader(t *testing.T) {
-	scenario(t)
-	// The call must not wait for the hold timeout.
-	c := setup{tweak: func(cfg *config.Config) { cfg.RPCHoldTimeout = time.Hour }}.startCluster(t, nil, 1, 1)
-	client := c.by["c1"]
-	c.kill(c.by["s1"])
-	client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
-	c.restartInPlace(c.by["s1"])
-	client.resolves("after the server is back", "web.service.consul", "192.0.2.1")
+	inVirtualTime(t, func(t *virtualT) {
+		// The call must not wait for the hold timeout.
+		c := setup{tweak: func(cfg *config.Config) { cfg.RPCHoldTimeout = time.Hour }}.startCluster(t, 1, 1)
+		client := c.by["c1"]
+		c.kill(c.by["s1"])
+		client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`, 200, "")
+		c.restartInPlace(c.by["s1"])
+		client.resolves("after the server is back", "web.service.consul", "192.0.2.1")
+	})
 }
 
 // The agent's API shows tags that were overridden in the catalog.
@@ -175,40 +177,42 @@ func TestTagOverride(t *testing.T) {
 
 // A client registers named ports as a server does.
 func TestClientsKeepNamedPorts(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1, 1)
-	c.by["s1"].awaitLatestLevel()
-	client := c.by["c1"]
-	client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Ports": [{"Name": "http", "Port": 80, "Default": true}]}`, 200, "")
-	if _, body := client.call("GET", "/v1/health/service/web", ""); !strings.Contains(body, `"Ports":[{"Name":"http","Port":80,"Default":true}]`) {
-		t.Errorf("the catalog says %s", body)
-	}
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 1, 1)
+		c.by["s1"].awaitLatestLevel()
+		client := c.by["c1"]
+		client.want("PUT", "/v1/agent/service/register", `{"Name": "web", "Ports": [{"Name": "http", "Port": 80, "Default": true}]}`, 200, "")
+		if _, body := client.call("GET", "/v1/health/service/web", ""); !strings.Contains(body, `"Ports":[{"Name":"http","Port":80,"Default":true}]`) {
+			t.Errorf("the catalog says %s", body)
+		}
+	})
 }
 
 // Agents re-register rows that are deleted from the catalog directly.
 func TestDeletedRowsReturn(t *testing.T) {
-	scenario(t)
-	c := startCluster(t, 3, 1)
-	for _, name := range []string{"c1", "s2"} {
-		a := c.by[name]
-		a.want("PUT", "/v1/agent/service/register", `{"Name":"web-`+name+`","Address":"192.0.2.1","Check":{"TTL":"1h","Status":"passing"}}`, 200, "")
-		c.everywhere("registered", "web-"+name+".service.consul", "192.0.2.1")
-		for what, body := range map[string]string{
-			"service": `{"Node":"` + name + `","ServiceID":"web-` + name + `"}`,
-			"node":    `{"Node":"` + name + `"}`,
-		} {
-			before := c.by["s1"].node.State.Applied()
-			c.by["s1"].want("PUT", "/v1/catalog/deregister", body, 200, "true")
-			if c.by["s1"].node.State.Applied() == before {
-				t.Errorf("nothing was deleted with the %s of %s", what, name)
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 1)
+		for _, name := range []string{"c1", "s2"} {
+			a := c.by[name]
+			a.want("PUT", "/v1/agent/service/register", `{"Name":"web-`+name+`","Address":"192.0.2.1","Check":{"TTL":"1h","Status":"passing"}}`, 200, "")
+			c.everywhere("registered", "web-"+name+".service.consul", "192.0.2.1")
+			for what, body := range map[string]string{
+				"service": `{"Node":"` + name + `","ServiceID":"web-` + name + `"}`,
+				"node":    `{"Node":"` + name + `"}`,
+			} {
+				before := c.by["s1"].node.State.Applied()
+				c.by["s1"].want("PUT", "/v1/catalog/deregister", body, 200, "true")
+				if c.by["s1"].node.State.Applied() == before {
+					t.Errorf("nothing was deleted with the %s of %s", what, name)
+				}
+				c.everywhere(what+" deleted", "web-"+name+".service.consul", "192.0.2.1")
+				c.everywhere(what+" deleted", name+".node.consul", a.addr())
 			}
-			c.everywhere(what+" deleted", "web-"+name+".service.consul", "192.0.2.1")
-			c.everywhere(what+" deleted", name+".node.consul", "127.0.0.1")
+			// What the agent itself deregisters stays deleted.
+			a.want("PUT", "/v1/agent/service/deregister/web-"+name, "", 200, "")
+			c.everywhere("deregistered", "web-"+name+".service.consul", "")
 		}
-		// What the agent itself deregisters stays deleted.
-		a.want("PUT", "/v1/agent/service/deregister/web-"+name, "", 200, "")
-		c.everywhere("deregistered", "web-"+name+".service.consul", "")
-	}
-	c.awaitStable()
-	c.awaitEqualCatalogs()
+		c.awaitStable()
+		c.awaitEqualCatalogs()
+	})
 }

@@ -111,7 +111,7 @@ func startEstate(t *testing.T) *estate {
 	}
 	c := setup{files: map[string]string{"a.json": fmt.Sprintf(`{
 		"consul": {"address": %q}, "dns_config": {"transfer": {"networks": ["127.0.0.0/8"]}}
-	}`, e.serve(asConsul(e.consul)))}}.startCluster(t, nil, 1, 0)
+	}`, e.serve(asConsul(e.consul)))}}.startCluster(t, 1, 0)
 	e.server = c.by["s1"]
 	e.client = c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: map[string]string{"a.json": fmt.Sprintf(`{
 		"guard": {"when_all_critical": "all"}, "containers": {"socket": %q},
