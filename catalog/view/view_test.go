@@ -21,10 +21,13 @@ func TestFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newServer("a", filled(t, 30)), (*server)(nil)
 		b = newServer("b", a.state)
+		a.mu.Lock() // the feed cannot open yet
 		v, c, stop := following(t, Config{Metrics: metrics.New(metrics.Build{}).View}, a, b)
 		if s := v.Status(); s.Ready || s.Age != 0 {
 			t.Errorf("before anything came: %+v", s)
 		}
+		a.mu.Unlock()
+
 		check := func(what string, want Status) {
 			t.Helper()
 			synctest.Wait()
