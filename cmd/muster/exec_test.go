@@ -44,7 +44,7 @@ func execCluster(t *testing.T) (server, worker *process) {
 	})
 	clientArgs := []string{"-bind", "127.0.0.1", "-retry-join", join}
 	worker = startProcess(t, append(clientArgs, "-node", "n2", "-data-dir", t.TempDir(), "-config-dir",
-		config(`{"disable_remote_exec": false, "remote_exec_allow": ["echo *", "sleep 600"], "service": {"name": "web"}}`))...)
+		config(`{"disable_remote_exec": false, "remote_exec_allow": ["echo *", "sleep 600", "cat *"], "service": {"name": "web"}}`))...)
 	startProcess(t, append(clientArgs, "-node", "n3", "-data-dir", t.TempDir())...)
 	eventually(t, "the nodes in the catalog", func() (bool, string) {
 		nodes, err := api.NodesOf(t.Context(), "web", client.Query{})
@@ -105,6 +105,18 @@ func TestExec(t *testing.T) {
 func TestExecNodeDies(t *testing.T) {
 	t.Parallel()
 	server, client := execCluster(t)
+
+	// The command outlives its agent. It reads from a pipe, so that it ends with the test.
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	writer, err := os.OpenFile(pipe, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+
 	type end struct {
 		stdout, stderr string
 		code           int
@@ -112,7 +124,7 @@ func TestExecNodeDies(t *testing.T) {
 	ended := make(chan end, 1)
 	go func() {
 		var e end
-		e.stdout, e.stderr, e.code = consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http}, "exec", "-wait", "5s", "-node", "n2", "sleep", "600")
+		e.stdout, e.stderr, e.code = consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": server.http}, "exec", "-wait", "5s", "-node", "n2", "cat", pipe)
 		ended <- e
 	}()
 	eventually(t, "acknowledgement", func() (bool, string) {
