@@ -1,19 +1,35 @@
-// Package testseed fixes the seed of rapid's property tests, so that every run tries the same cases. A test package
-// imports it for that effect. The flag -rapid.seed or RAPID_SEED picks another seed, and 0 a random one.
+// Package testseed makes every run of rapid's property tests try the same cases. A test package imports it for that
+// effect. The flag -rapid.seed or RAPID_SEED picks another seed, and 0 a random one.
+//
+// A test tries 100 cases at the full size, and the first 25 of them by default; see [testsize]. With -short, rapid
+// tries a fifth. The flag -rapid.checks or RAPID_CHECKS sets another number.
 package testseed
 
 import (
 	"flag"
 	"os"
 
-	_ "pgregory.net/rapid" // defines the flag
+	_ "pgregory.net/rapid" // defines the flags
+
+	"muster/catalog/pkg/testsize"
 )
 
 func init() {
-	if _, set := os.LookupEnv("RAPID_SEED"); set {
+	setDefault("rapid.seed", "RAPID_SEED", "1")
+
+	checks := "25"
+	if testsize.Full {
+		checks = "100"
+	}
+	setDefault("rapid.checks", "RAPID_CHECKS", checks)
+}
+
+// setDefault sets a flag of rapid, unless its environment variable has done so.
+func setDefault(name, variable, value string) {
+	if _, set := os.LookupEnv(variable); set {
 		return
 	}
-	if err := flag.Set("rapid.seed", "1"); err != nil {
+	if err := flag.Set(name, value); err != nil {
 		panic(err)
 	}
 }

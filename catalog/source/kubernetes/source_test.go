@@ -23,6 +23,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/health"
 	"muster/catalog/pkg/memnet"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/source"
 	"muster/catalog/source/kubernetes/kubeapi"
 	"muster/catalog/source/kubernetes/kubetest"
@@ -622,7 +623,7 @@ func TestOtherAgentsLearnThatTheFirstListFails(t *testing.T) {
 }
 
 func TestRandomOperationsAndFaults(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range testsize.Pick[uint64](1, 1, 3) {
 		inWorld(t, func(w *world) {
 			rng, prod, want := rand.New(rand.NewPCG(seed, 0)), w.newCluster("1"), map[string][]int{}
 			nodes := []string{"a", "b"}

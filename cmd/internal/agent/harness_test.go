@@ -24,6 +24,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/testdisk"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/view"
@@ -34,6 +35,11 @@ import (
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
 // intervals on a busy machine.
 func TestMain(m *testing.M) {
+	// The tests start hundreds of short-lived agents, so they trade memory for time.
+	debug.SetGCPercent(400)
+	if err := os.Setenv("TMPDIR", testdisk.FastDir()); err != nil {
+		panic(err)
+	}
 	prepareResolver()
 
 	code := m.Run()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testsize"
 	"muster/cmd/internal/hostaddr/hosttest"
 )
 
@@ -212,7 +213,7 @@ func TestStartsAfterEditsAndMistakes(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"", "eth0=10.0.0.5/24", "docker0=172.17.0.1/16,bridge wg0=10.8.0.2/24 eth0=10.0.0.5/24"}
 
-	for seed := range uint64(60) {
+	for seed := range testsize.Pick[uint64](3, 15, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			o := &operator{
 				machine: newMachine(t, nil), Rand: rand.New(rand.NewPCG(seed, 0)),

@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	hostdisk "github.com/shirou/gopsutil/v4/disk"
-
+	"muster/catalog/pkg/testdisk"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/simulation/plan"
 	"muster/cmd/internal/simulation/reach"
@@ -44,6 +44,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// The scenarios of the smaller test sizes. They are cheap, and differ much from each other. The full size runs all.
+var (
+	shortScenarios   = []string{"short-restart", "revoked-token"}
+	defaultScenarios = slices.Concat(shortScenarios, []string{
+		"bad-check-brake", "enrolled-again", "held-zone", "new-leader", "restore-same-ids", "tag-rules",
+		"weather-no-servers",
+	})
+)
+
 // TestScenarios runs the plans in testdata. Every step must fit.
 func TestScenarios(t *testing.T) {
 	if raceEnabled() {
@@ -53,11 +62,19 @@ func TestScenarios(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
+	var names []string
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".plan"), func(t *testing.T) {
-			if strings.Contains(file, "weather-") && testing.Short() {
-				t.Skip("the table of faults takes too long for -short")
-			}
+		names = append(names, strings.TrimSuffix(filepath.Base(file), ".plan"))
+	}
+
+	// If -run names scenarios, they run at any size. Otherwise "go test -run Scenarios/NAME" would pass without a run.
+	if !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		names = testsize.Pick(shortScenarios, defaultScenarios, names)
+	}
+
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join("testdata", name+".plan")
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -82,6 +99,8 @@ func TestScenarios(t *testing.T) {
 
 // TestSeeds runs one open and one enrolled cluster. The stage simulation of .ci/run has more seeds.
 func TestSeeds(t *testing.T) {
+	testsize.FullOnly(t)
+
 	total := reach.Counts{}
 	for seed := range uint64(2) {
 		trySeed(t, seed+1, total)
@@ -163,7 +182,7 @@ func watchClock(ticks *atomic.Int64, ended <-chan struct{}, keepLog func() strin
 
 // execute runs a plan in virtual time.
 func execute(t *testing.T, p plan.Plan) result {
-	dir, err := os.MkdirTemp(memoryDir(), "muster-simulation-")
+	dir, err := os.MkdirTemp(testdisk.FastDir(), "muster-simulation-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,14 +215,6 @@ func execute(t *testing.T, p plan.Plan) result {
 		}
 	}
 	return result{c.tally.counts, c.begun, failure, log.String()}
-}
-
-// memoryDir returns a directory in memory, where fsync takes no real time, or "" for the default.
-func memoryDir() string {
-	if usage, err := hostdisk.Usage("/dev/shm"); err == nil && usage.Free > 1<<30 {
-		return "/dev/shm"
-	}
-	return ""
 }
 
 func report(t *testing.T, p plan.Plan, r result) {

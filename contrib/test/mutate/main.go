@@ -235,7 +235,8 @@ func (b faultyBuild) unit(ctx context.Context, pkg string, fault int) (outcome, 
 func (b faultyBuild) test(ctx context.Context, pkg string, fault int, timeout time.Duration, flags ...string) (outcome, error) {
 	if b.tests[pkg] == "" {
 		binary := filepath.Join(b.dir, strings.ReplaceAll(pkg, "/", "-")+".test")
-		compile := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", b.overlay(), "-o", binary, "./"+pkg)
+		compile := exec.CommandContext(ctx, "go", "test", "-c", "-tags=full", "-vet=off",
+			"-overlay", b.overlay(), "-o", binary, "./"+pkg)
 		if out, err := compile.CombinedOutput(); err != nil {
 			return outcome{}, fmt.Errorf("compile %s: %w\n%s", pkg, err, out)
 		}

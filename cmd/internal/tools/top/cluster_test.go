@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/pkg/testsize"
 )
 
 // randomCatalog is a catalog that changes at random. It offers both full reads and a stream of changes.
@@ -100,11 +101,7 @@ func dump(c *cluster) string {
 
 // Applying the stream of changes gives the same cluster as a full read.
 func TestStreamMatchesFullRead(t *testing.T) {
-	seeds := uint64(50)
-	if testing.Short() {
-		seeds = 5
-	}
-	for seed := range seeds {
+	for seed := range testsize.Pick[uint64](5, 15, 50) {
 		w := &randomCatalog{rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[string]*api.NodeInfo{}}
 		c := loadCluster(nil, nil, time.Time{}, nil)
 		for i := range 300 {
