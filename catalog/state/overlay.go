@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -40,98 +39,137 @@ type Exclusion struct {
 	Since    time.Time // a brake counts the failures within its window
 }
 
-// Overlay shows a state with exclusions laid over its rows. The state itself does not change. It is safe for
-// concurrent use.
+// Overlay shows a state with exclusions laid over its rows. The state's rows do not change. It is safe for concurrent
+// use.
+//
+// A change of the exclusions fires the state's watches, as a commit does. So an instance that fails and recovers every
+// second costs the DNS cache the answers of its own service, and not those of all others.
 type Overlay struct {
 	state *State
-	layer atomic.Pointer[layer] // nil without exclusions
+	mu    sync.Mutex // held while rows are derived or the layer changes, so that one goroutine does the work
+	layer atomic.Pointer[layer]
 }
 
-// layer is one set of exclusions.
+// layer is one set of exclusions. It is immutable.
 type layer struct {
+	number     uint64      // see [watches.nextLayer]
 	exclusions []Exclusion // oldest first
-
-	mu   sync.Mutex // held while rows are derived, so that one reader does the work
-	last atomic.Pointer[derived]
-	base atomic.Pointer[derived] // of an earlier layer whose exclusions are the first of these; nil once last is set
 }
 
-// derived is a snapshot with a layer, and the one that it was made from.
+// derived is a snapshot with a layer, and the one that it was made from. It is immutable.
 type derived struct {
 	from, snapshot *Snapshot
-	applied        int         // the number of exclusions
+	layer          *layer
 	failures       []Exclusion // those that a brake still counts
+	touched        []watchKey  // of the rows in which the two snapshots differ
 }
 
 // NewOverlay returns an overlay without exclusions.
-func NewOverlay(s *State) *Overlay { return &Overlay{state: s} }
+func NewOverlay(s *State) *Overlay {
+	o := &Overlay{state: s}
+	o.layer.Store(&layer{number: s.watches.nextLayer()})
+	return o
+}
 
-// Set replaces the exclusions, and keeps the slice. Only one goroutine may call it. If they differ from the current
-// ones, later snapshots are not the [Generation.SameState] as earlier ones, so caches start again.
+// Set replaces the exclusions, and keeps the slice. If they differ from the current ones, it fires the watches of the
+// rows that differ.
 func (o *Overlay) Set(exclusions []Exclusion) {
 	slices.SortStableFunc(exclusions, func(a, b Exclusion) int { return a.Since.Compare(b.Since) })
-	switch {
-	case len(exclusions) == 0:
-		o.layer.Store(nil)
-	case !slices.Equal(exclusions, o.Exclusions()):
-		next := &layer{exclusions: exclusions}
-		if l := o.layer.Load(); l != nil && len(l.exclusions) < len(exclusions) && slices.Equal(l.exclusions, exclusions[:len(l.exclusions)]) {
-			next.base.Store(cmp.Or(l.last.Load(), l.base.Load()))
-		}
-		o.layer.Store(next)
+	if slices.Equal(exclusions, o.Exclusions()) {
+		return
 	}
+
+	// No reader may get the former layer over later rows than these. It could find an instance excluded that is missing
+	// here, and no watch would fire for that instance.
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	before := o.follow()
+	next := &layer{number: o.state.watches.nextLayer(), exclusions: exclusions}
+
+	var after *derived
+	var changed []watchKey
+	if next.extends(before.layer) {
+		after = before.extend(next)
+		changed = after.touched[len(before.touched):]
+	} else {
+		after = derive(before.from, next)
+		changed = slices.Concat(before.touched, after.touched)
+	}
+
+	// A reader that sees the new layer must find the watches fired.
+	o.state.watches.notifyLayer(next.number, changed)
+	o.state.overlaid.Store(after)
+	o.layer.Store(next)
+}
+
+// extends reports whether l begins with the exclusions of another layer.
+func (l *layer) extends(other *layer) bool {
+	n := len(other.exclusions)
+	return len(l.exclusions) >= n && slices.Equal(l.exclusions[:n], other.exclusions)
 }
 
 // Committed returns the state's snapshot, without exclusions.
 func (o *Overlay) Committed() *Snapshot { return o.state.Snapshot() }
 
 // Exclusions returns the current exclusions. They must not be modified.
-func (o *Overlay) Exclusions() []Exclusion {
-	if l := o.layer.Load(); l != nil {
-		return l.exclusions
-	}
-	return nil
-}
+func (o *Overlay) Exclusions() []Exclusion { return o.layer.Load().exclusions }
 
-// Snapshot returns the state's snapshot with the exclusions applied. Its indexes and watches are those of the state. It
-// allocates only after a change.
+// Snapshot returns the state's snapshot with the exclusions applied. Its indexes are those of the state. It allocates
+// only after a change.
 func (o *Overlay) Snapshot() *Snapshot {
-	from, l := o.state.Snapshot(), o.layer.Load()
-	if l == nil {
-		return from
+	if d := o.current(); d != nil {
+		return d.snapshot
 	}
-	if last := l.last.Load(); last != nil && last.from == from {
-		return last.snapshot
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	from, last := o.state.Snapshot(), l.last.Load()
-	if last != nil && last.from == from {
-		return last.snapshot
-	}
-	start := cmp.Or(last, l.base.Swap(nil))
-	if start == nil || tablesOf(start.from) != tablesOf(from) {
-		start = &derived{snapshot: from}
-	}
-	with := *from
-	with.generation.layer, with.rows = l, start.snapshot.rows
-	next := &derived{from: from, snapshot: &with, applied: start.applied, failures: start.failures}
-	if next.applied < len(l.exclusions) {
-		next.apply(l.exclusions[next.applied:])
-	}
-	l.last.Store(next)
-	return &with
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.follow().snapshot
 }
 
-// apply writes more exclusions to a private copy of the tables, with the code that applies commands. So guards react as
-// they do to a committed failure.
-func (d *derived) apply(exclusions []Exclusion) {
+// current returns the derived rows, or nil if the state or the layer has changed since.
+func (o *Overlay) current() *derived {
+	d := o.state.overlaid.Load()
+	if d == nil || d.from != o.state.Snapshot() || d.layer != o.layer.Load() {
+		return nil
+	}
+	return d
+}
+
+// follow lays the current layer over the state's newest snapshot. The caller holds mu.
+func (o *Overlay) follow() *derived {
+	d := o.current()
+	if d == nil {
+		d = derive(o.state.Snapshot(), o.layer.Load())
+		o.state.overlaid.Store(d)
+	}
+	return d
+}
+
+// derive lays a layer over a snapshot.
+func derive(from *Snapshot, l *layer) *derived {
+	bare := derived{from: from, snapshot: from, layer: &layer{}}
+	return bare.extend(l)
+}
+
+// extend returns the rows with a layer that extends d's. It writes the added exclusions to a private copy of the
+// tables, with the code that applies commands. So guards react as they do to a committed failure.
+func (d *derived) extend(l *layer) *derived {
+	snapshot := *d.snapshot
+	snapshot.generation.layer = l.number
+	next := &derived{from: d.from, snapshot: &snapshot, layer: l, failures: d.failures, touched: d.touched}
+
+	applied := len(d.layer.exclusions)
+	if applied == len(l.exclusions) {
+		return next
+	}
+
 	rows := *tablesOf(d.snapshot)
-	// No row of the tables has this batch, so they do not change. Without a zone, writes record no zone changes.
-	rows.batch, rows.zone = math.MaxUint64-uint64(d.applied), nil
-	t := &tx{tables: &rows, index: d.from.Index, follower: true}
+	rows.batch = math.MaxUint64 - uint64(applied) // no row has this batch, so the shared ones do not change
+	rows.zone = nil                               // writes then record no zone changes
+	t := &tx{tables: &rows, index: d.from.Index, follower: true, touched: slices.Clip(d.touched)}
+
 	failures := slices.Clone(d.failures)
-	for _, x := range exclusions {
+	for _, x := range l.exclusions[applied:] {
 		failures = slices.DeleteFunc(failures, func(old Exclusion) bool { return t.expireFailure(old, x.Since) })
 		if i := t.instance(x.Node, x.ID); i != nil {
 			t.exclude(i, x)
@@ -140,8 +178,13 @@ func (d *derived) apply(exclusions []Exclusion) {
 			}
 		}
 	}
-	rows.batch, rows.zone = tablesOf(d.from).batch, tablesOf(d.from).zone
-	d.snapshot.rows, d.applied, d.failures = &rows, d.applied+len(exclusions), failures
+
+	rows.batch = tablesOf(d.from).batch
+	rows.zone = tablesOf(d.from).zone
+	snapshot.rows = &rows
+	next.failures = failures
+	next.touched = t.touched
+	return next
 }
 
 // expireFailure does for an exclusion what the leader's timer does for a committed failure. It reports whether the

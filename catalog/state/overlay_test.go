@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/health"
 )
 
@@ -15,8 +16,8 @@ func TestOverlayFollowsState(t *testing.T) {
 	s := New()
 	guardScript(t, s, nil, "new a b; pass a b")
 	o := NewOverlay(s)
-	if o.Snapshot() != s.Snapshot() {
-		t.Error("an empty overlay has its own snapshot")
+	if tablesOf(o.Snapshot()) != tablesOf(s.Snapshot()) {
+		t.Error("an empty overlay has its own rows")
 	}
 	failA := func() []Exclusion { return []Exclusion{{Node: "a", ID: "web", Kind: Failed, Evidence: "it fails"}} }
 	o.Set(failA())
@@ -48,7 +49,7 @@ func TestOverlayFollowsState(t *testing.T) {
 	if !first.Entries("web")[1].Status().Healthy() || !s.Snapshot().Entries("web")[0].Status().Healthy() {
 		t.Error("an earlier snapshot or the state has changed")
 	}
-	if o.Set(nil); o.Snapshot() != s.Snapshot() {
+	if o.Set(nil); tablesOf(o.Snapshot()) != tablesOf(s.Snapshot()) {
 		t.Error("exclusions remain")
 	}
 }
@@ -71,5 +72,68 @@ func TestOverlayGrows(t *testing.T) {
 		if got, want := grown.Entries("web"), fresh.Snapshot().Entries("web"); !reflect.DeepEqual(got, want) {
 			t.Errorf("with %d exclusions: %+v, want %+v", i+1, got, want)
 		}
+	}
+}
+
+// A change of the exclusions fires the watches of the services that it concerns, and of no other.
+func TestOverlayFiresWatches(t *testing.T) {
+	a := Exclusion{Node: "n", ID: "a", Kind: Failed}
+	b := Exclusion{Node: "m", ID: "b", Kind: Failed, Since: time.Unix(1, 0)}
+	for _, c := range []struct {
+		name          string
+		before, after []Exclusion
+		fires         []string
+	}{
+		{name: "the first exclusion", after: []Exclusion{a}, fires: []string{"a"}},
+		{name: "another one", before: []Exclusion{a}, after: []Exclusion{a, b}, fires: []string{"b"}},
+		{name: "the last one ends", before: []Exclusion{b}, fires: []string{"b"}},
+		{name: "one replaces another", before: []Exclusion{a}, after: []Exclusion{b}, fires: []string{"a", "b"}},
+		{name: "the same again", before: []Exclusion{a}, after: []Exclusion{a}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := watchedState(t)
+			o := NewOverlay(s)
+			o.Set(c.before)
+			before := o.Snapshot()
+			early := map[string]<-chan struct{}{"a": before.ServiceIndex("a").Changed, "b": before.ServiceIndex("b").Changed}
+
+			o.Set(c.after)
+
+			for service, changed := range early {
+				want := slices.Contains(c.fires, service)
+				if moved(changed) != want {
+					t.Errorf("%s: a watch from before the change fired: %v", service, !want)
+				}
+				if moved(before.ServiceIndex(service).Changed) != want {
+					t.Errorf("%s: a late watch on the former snapshot fired: %v", service, !want)
+				}
+				if moved(o.Snapshot().ServiceIndex(service).Changed) || moved(s.Snapshot().ServiceIndex(service).Changed) {
+					t.Errorf("%s: a watch on the current rows has fired already", service)
+				}
+			}
+			if !o.Snapshot().Generation().SameWatches(before.Generation()) {
+				t.Error("caches have to start again")
+			}
+		})
+	}
+}
+
+// An exclusion can name an instance before the copy has it. Its end must still reach those who read the instance.
+func TestOverlayFiresWatchesOfLaterRows(t *testing.T) {
+	s := watchedState(t)
+	o := NewOverlay(s)
+	o.Set([]Exclusion{{Node: "n", ID: "late", Kind: Failed}})
+	mustApply(t, s, &command.Register{
+		Node: catalog.Node{Name: "n"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "late", Name: "late"},
+	})
+	entries, changed := o.Snapshot().WatchEntries("late")
+	if entries[0].Status().Healthy() {
+		t.Fatal("the instance is not excluded")
+	}
+
+	o.Set(nil)
+
+	if !moved(changed) {
+		t.Error("the watch has not fired")
 	}
 }

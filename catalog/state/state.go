@@ -32,6 +32,10 @@ type State struct {
 	writes         Writes   // of the entry being applied
 	unpublished    Snapshot // the rows after that entry
 
+	// overlaid has the rows that an [Overlay] derived last. Each commit drops them. An agent that gets no DNS queries
+	// would otherwise keep an old version of all rows in memory.
+	overlaid atomic.Pointer[derived]
+
 	advance notify.Notifier // fires when applied changes
 }
 
@@ -114,6 +118,7 @@ func (s *State) nextGeneration(index uint64) *Snapshot {
 	was := s.current.Load()
 	now := &Snapshot{rows: tablesOf(was), Index: index, generation: was.generation.next()}
 	s.current.Store(now)
+	s.overlaid.Store(nil)
 	s.applied.Store(index)
 	return now
 }
@@ -135,7 +140,7 @@ var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c
 type Generation struct {
 	state   *State
 	version uint64
-	layer   *layer // of an [Overlay], or nil
+	layer   uint64 // the number of an [Overlay]'s layer, or 0 for committed rows
 }
 
 // Generation returns the generation at which the snapshot was taken.
@@ -143,6 +148,12 @@ func (s *Snapshot) Generation() Generation { return s.generation }
 
 // SameState reports whether two generations belong to the same State, with the same exclusions laid over it.
 func (m Generation) SameState(o Generation) bool { return m.state == o.state && m.layer == o.layer }
+
+// SameWatches reports whether two generations belong to the same State, whatever the exclusions of its overlay are. A
+// result from the earlier one is then valid in the later one as long as its watches have not fired.
+func (m Generation) SameWatches(o Generation) bool {
+	return m.state == o.state && (m.layer == 0) == (o.layer == 0)
+}
 
 // AtLeast reports whether m is o, or a later generation of the same state.
 func (m Generation) AtLeast(o Generation) bool { return m.SameState(o) && m.version >= o.version }

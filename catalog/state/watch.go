@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"muster/catalog"
 	"muster/catalog/internal/rowjson"
@@ -15,21 +16,28 @@ import (
 type watches struct {
 	locks   [64]sync.Mutex // striped over the buckets
 	buckets [1 << 15]bucket
+	layers  atomic.Uint64 // see nextLayer
 }
 
 type bucket struct {
 	notified uint64        // the last batch that touched one of its keys
+	layer    uint64        // the last change of an overlay that did
 	changed  chan struct{} // nil while unwatched
 }
 
-// channel returns a channel that closes when a batch after seen touches key. It is already closed if one has.
-func (w *watches) channel(key watchKey, seen uint64) <-chan struct{} {
+// channel returns a channel that closes when a batch after seen touches key, or a change of the overlay after layer. It
+// is already closed if one has. Layer 0 reads committed rows, so past changes of the overlay do not count for it.
+func (w *watches) channel(key watchKey, seen, layer uint64) <-chan struct{} {
 	b, mu := w.bucket(key)
 	mu.Lock()
 	defer mu.Unlock()
 	if b.notified > seen {
 		return closed
 	}
+	if layer != 0 && b.layer > layer {
+		return closed
+	}
+
 	if b.changed == nil {
 		b.changed = make(chan struct{})
 	}
@@ -42,6 +50,21 @@ func (w *watches) notify(batch uint64, keys []watchKey) {
 		b, mu := w.bucket(key)
 		mu.Lock()
 		b.notify(batch)
+		mu.Unlock()
+	}
+}
+
+// nextLayer returns the number for a new set of an overlay's exclusions. It is higher than all before, and never 0.
+func (w *watches) nextLayer() uint64 { return w.layers.Add(1) }
+
+// notifyLayer closes the channels of the keys that a change of the overlay touched. Readers of committed rows share the
+// channels. They wake for nothing, as they do for another key of their bucket.
+func (w *watches) notifyLayer(layer uint64, keys []watchKey) {
+	for _, key := range keys {
+		b, mu := w.bucket(key)
+		mu.Lock()
+		b.layer = layer
+		b.wake()
 		mu.Unlock()
 	}
 }
@@ -66,6 +89,10 @@ func (b *bucket) notify(batch uint64) {
 		return
 	}
 	b.notified = batch
+	b.wake()
+}
+
+func (b *bucket) wake() {
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -74,7 +101,7 @@ func (b *bucket) notify(batch uint64) {
 
 // watch returns a channel that closes when the snapshot's data for key may have changed.
 func (s *Snapshot) watch(key watchKey) <-chan struct{} {
-	return s.generation.state.watches.channel(key, tablesOf(s).batch)
+	return s.generation.state.watches.channel(key, tablesOf(s).batch, s.generation.layer)
 }
 
 // watchKey is the FNV-1a hash of something to watch. FNV extends byte by byte, which makes hashing all prefixes of a
