@@ -23,6 +23,8 @@ const (
 	// cacheBytes limits the cached responses of all workers together. Each worker gets at least minCacheBytes, so that
 	// its cache stays useful on a host with many processors.
 	cacheBytes, minCacheBytes = 128 << 20, 8 << 20
+	// inventedBytes and minInventedBytes do the same for the questions that clients can invent.
+	inventedBytes, minInventedBytes = 8 << 20, 512 << 10
 	// flushInterval is the longest time that a busy worker holds back its metrics.
 	flushInterval = 100 * time.Millisecond
 	// maxNamedType stands for itself and all higher query types, which the metrics count as "other".
@@ -44,11 +46,11 @@ type Cache struct {
 	h   *Handler
 	udp bool
 
-	table     answers.Table      // answers from catalog rows
-	synthetic answers.FixedTable // answers to names that clients can invent
-	denier    denier
-	building  buildLimit
-	seed      maphash.Seed
+	table    answers.Table      // for the questions whose number the catalog limits
+	invented answers.SmallTable // for all others
+	denier   denier
+	building buildLimit
+	seed     maphash.Seed
 
 	// State of the current batch.
 	inputs
@@ -63,6 +65,7 @@ type Cache struct {
 	pathLimits bool   // some networks have a path MTU below the usual reply size
 	query      answers.Query
 	cookie     checkedCookie // of that query
+	missed     Miss          // what is known about that query, if the slow path gets it
 
 	picker  balance.Picker
 	source  trackedSource
@@ -91,8 +94,9 @@ type inputs struct {
 func (h *Handler) NewCache(udp bool, workers int) *Cache {
 	c := &Cache{
 		h: h, udp: udp, seed: maphash.MakeSeed(), tally: h.metrics.NewTally(), hitCells: map[uint32]int{},
-		table:  answers.Table{MaxBytes: max(cacheBytes/workers, minCacheBytes)},
-		picker: balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
+		table:    answers.Table{MaxBytes: max(cacheBytes/workers, minCacheBytes)},
+		invented: answers.SmallTable{MaxBytes: max(inventedBytes/workers, minInventedBytes)},
+		picker:   balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
 	}
 	c.rng = rand.New(&c.source)
 	for state, name := range cookieNames {
@@ -116,7 +120,7 @@ func (c *Cache) Begin() {
 		return
 	}
 	in, now := inputs{set, view.Access, view.Signing, stale}, view.Snapshot.Generation()
-	if in != c.inputs || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
+	if in != c.inputs || !now.SameWatches(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
 		c.clear()
 	}
 	if now != c.generation {
@@ -130,7 +134,8 @@ func (c *Cache) Begin() {
 
 // clear drops all responses.
 func (c *Cache) clear() {
-	c.table, c.synthetic = answers.Table{MaxBytes: c.table.MaxBytes}, answers.FixedTable{}
+	c.table = answers.Table{MaxBytes: c.table.MaxBytes}
+	c.invented.Clear()
 	c.denier.reset()
 }
 
@@ -153,18 +158,27 @@ func (c *Cache) FlushMetrics() {
 // Answer replaces the query in msg[:n] by its reply and returns the reply's size, or 0 if nothing is to be sent. Get
 // the bytes with [Cache.Reply]. msg must hold 1232 bytes for UDP and 65535 for TCP.
 //
-// If ok is false, the query is unchanged and the caller must pass it to [Handler.ServeWire].
+// If ok is false, the query is unchanged and the caller must pass it to [Handler.ServeWire], with [Cache.Missed].
 func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
 	q := &c.query
+	c.missed = Miss{}
 	if !q.Read(msg[:n]) {
 		return 0, false
 	}
+
 	c.answerOptions(client)
 	size, ok = c.answer(msg, n, client)
-	if ok && c.cookie.state != cookie.None { // otherwise the slow path counts it
+	if !ok {
+		if !c.set.resolver.InDomains(q.Key[:q.NameLen]) {
+			c.missed.Lane = OutsideLane
+		}
+		return 0, false
+	}
+
+	if c.cookie.state != cookie.None {
 		c.tally.Count(c.cookieCells[c.cookie.state])
 	}
-	return size, ok
+	return size, true
 }
 
 // answerOptions prepares the reply to the EDNS options of the current query. No cached response depends on them.
@@ -183,8 +197,10 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	if !c.usable {
 		return 0, false
 	}
-	v, hash := c.variant(), maphash.Bytes(c.seed, q.WireKey())
-	resp := c.find(hash ^ uint64(v))
+
+	v := c.variant()
+	hash := maphash.Bytes(c.seed, q.WireKey())
+	resp := c.find(v.mix(hash))
 	if resp == nil {
 		if v&signedVariant == 0 {
 			if size, ok = c.deny(msg, client); ok {
@@ -196,38 +212,75 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 			}
 			return c.deny(msg, client) // the slow path would send it unsigned too
 		}
-		resp, path = c.miss(hash, v), metrics.Miss
+		resp = c.miss(hash, v, &path)
 	}
+
+	if resp != nil && resp.Choice != nil {
+		c.missed.ticket = balance.Ticket(c.picker.Rand.Uint64() | 1)
+		v = v.withWinner(resp.Choice.Winner(c.missed.ticket))
+		resp = c.findOrBuild(hash, v, &path)
+	}
+
 	var to answers.ReplyParams
 	c.fillParams(&to, client)
-	if resp != nil && resp.Completes && to.Recursion && msg[2]&wire.BitRD != 0 {
+	if resp != nil && resp.Completes && c.getsCompleted(resp, to, client) {
 		if resp.Instances >= c.h.large.minInstances {
+			c.missed.Lane = PerReplyLane
 			return 0, false // it would be built again each second
 		}
 		v |= completedFor(q.EDNS.DO, msg[3]&wire.BitCD != 0)
-		if resp = c.find(hash ^ uint64(v)); resp == nil {
-			resp, path = c.miss(hash, v), metrics.Miss
-		}
+		resp = c.findOrBuild(hash, v, &path)
 	}
+
 	switch {
 	case resp == nil:
 		return 0, false
 	case resp.Slow && resp.Reason.Kind == resolve.NotInZone:
 		return c.forward(msg, client)
+	case resp.PerReply:
+		c.missed.Lane = PerReplyLane
+		return 0, false
 	case resp.Slow:
 		return 0, false
 	}
 	return c.reply(msg, n, resp, path, &to, client)
 }
 
-// miss builds and stores a variant of the response to the current query. It returns nil if the slow path must answer.
-func (c *Cache) miss(hash uint64, v variant) *answers.Response {
+// getsCompleted reports whether the reply to the current query has the recursors' records beside those of resp.
+func (c *Cache) getsCompleted(resp *answers.Response, to answers.ReplyParams, client netip.Addr) bool {
+	if !to.Recursion || !c.query.RD {
+		return false
+	}
+	if !resp.LeavesNoRoom(to.Limit) {
+		return true
+	}
+	return c.raiseLimit(&to, client) && !resp.LeavesNoRoom(to.Limit)
+}
+
+// findOrBuild returns a variant of the response to the current query, or nil if the slow path must answer.
+func (c *Cache) findOrBuild(hash uint64, v variant, path *metrics.Path) *answers.Response {
+	if resp := c.find(v.mix(hash)); resp != nil {
+		return resp
+	}
+	return c.miss(hash, v, path)
+}
+
+// miss builds and stores a variant of the response to the current query, and sets path. It returns nil if the slow path
+// must answer.
+func (c *Cache) miss(hash uint64, v variant, path *metrics.Path) *answers.Response {
+	*path = metrics.Miss
 	if !c.building.allows(c.batch) {
 		return nil
 	}
-	resp := c.compileShared(v)
+
+	var outdated *answers.Response
+	if s := c.table.Find(v.mix(hash), c.query.WireKey()); s != nil {
+		outdated = s.Response
+	}
+
+	resp := c.compileShared(outdated, v)
 	if resp != nil {
-		c.store(hash^uint64(v), resp)
+		c.store(v.mix(hash), resp)
 	}
 	return resp
 }
@@ -235,7 +288,7 @@ func (c *Cache) miss(hash uint64, v variant) *answers.Response {
 // reply is Answer from a valid response.
 func (c *Cache) reply(msg []byte, n int, resp *answers.Response, path metrics.Path, to *answers.ReplyParams, client netip.Addr) (size int, ok bool) {
 	q := &c.query
-	resp = c.personalize(resp, to, client)
+	c.personalize(resp, to, client)
 	if int(resp.MaxSize)+q.OPTSize(to.Texts) >= to.Limit {
 		to.Seed = balance.ClientSeed(q.EDNS.Origin(client), c.now.Unix())
 		if c.raiseLimit(to, client) {
@@ -251,16 +304,13 @@ func (c *Cache) reply(msg []byte, n int, resp *answers.Response, path metrics.Pa
 	return size, true
 }
 
-// personalize returns the response that a reply is written from, and sets the parameters that depend on it.
-func (c *Cache) personalize(resp *answers.Response, to *answers.ReplyParams, client netip.Addr) *answers.Response {
-	if of := resp.Choice; of != nil {
-		resp = of.Responses[c.picker.Pick(&of.Plan, 1, 0, nil, 0)[0]]
-	}
+// personalize sets the parameters of a reply that depend on its response.
+func (c *Cache) personalize(resp *answers.Response, to *answers.ReplyParams, client netip.Addr) {
 	if resp.Unsigned {
 		to.MarkTC = c.udp && c.wantsTC()
 	}
 	if !resp.HasErrors() || !c.query.EDNS.Present || !resolve.InNetworks(c.set.cfg.ExplainNetworks, client) {
-		return resp
+		return
 	}
 	codes, texts := resp.Errors()
 	to.Texts = texts
@@ -272,7 +322,6 @@ func (c *Cache) personalize(resp *answers.Response, to *answers.ReplyParams, cli
 		age := resolve.RemoteCopy{Datacenter: resp.OldCopy, Age: view.Age}.AppendAge(c.text[:0])
 		to.Texts = append(wire.AppendError(c.errors[:0], resolve.StaleCode(resp.Rcode()), age), to.Texts[wire.ErrorSize:]...)
 	}
-	return resp
 }
 
 // forward answers a query outside our zones from the recursors' cache. Workers keep no copies, which a flush would have
@@ -350,7 +399,7 @@ func (c *Cache) find(hash uint64) *answers.Response {
 	key := c.query.WireKey()
 	s := c.table.Find(hash, key)
 	if s == nil {
-		if s = c.synthetic.Find(hash, key); s == nil {
+		if s = c.invented.Find(hash, key); s == nil {
 			return nil
 		}
 	}
@@ -361,18 +410,37 @@ func (c *Cache) find(hash uint64) *answers.Response {
 	return s.Response
 }
 
-// store caches a response and replaces any other for the same question. Positive answers from catalog rows go into the
-// main table, and so does NODATA for the other address family, which most clients ask for too. Clients can invent all
-// other questions without limit, so those go into the fixed table, where they evict nothing important.
+// store caches a response and replaces any other for the same question.
 func (c *Cache) store(hash uint64, resp *answers.Response) {
 	s := answers.Slot{Hash: hash, Used: c.batch, Response: resp}
-	if (resp.Positive() || resp.Reason.Kind == resolve.WrongFamily) && len(resp.Watches) > 0 {
-		c.table.Sweep(answers.SweptPerChange, c.validSince, c.now)
-		c.table.Store(s, c.picker.Rand)
+	if isInventable(resp, c.query.Qtype) {
+		c.table.Remove(hash, resp.Key())
+		c.invented.Store(s, c.picker.Rand)
 		return
 	}
-	c.table.Remove(hash, resp.Key())
-	c.synthetic.Store(s)
+
+	c.table.Sweep(answers.SweptPerChange, c.validSince, c.now)
+	c.table.Store(s, c.picker.Rand)
+}
+
+// isInventable reports whether clients can ask any number of questions like the one of a response. The catalog limits
+// the number of positive answers from its rows, and of NODATA for the other address family, which most clients ask for
+// too.
+func isInventable(resp *answers.Response, qtype uint16) bool {
+	if resp.Inventable || len(resp.Watches) == 0 || !isUsualType(qtype) {
+		return true
+	}
+	return !resp.Positive() && resp.Choice == nil && resp.Reason.Kind != resolve.WrongFamily
+}
+
+// isUsualType reports whether programs ask for a type. An alias answers all 65,535 others too.
+func isUsualType(qtype uint16) bool {
+	switch qtype {
+	case dns.TypeA, dns.TypeAAAA, dns.TypeSRV, dns.TypePTR, dns.TypeTXT, dns.TypeHTTPS, dns.TypeSVCB,
+		dns.TypeCNAME, dns.TypeMX, dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY, dns.TypeANY:
+		return true
+	}
+	return false
 }
 
 // fillParams sets the per-client reply parameters, except for texts and seed. It takes a pointer because returning the

@@ -1,12 +1,12 @@
 package dns
 
 import (
+	"math/bits"
 	"math/rand/v2"
 	"runtime/debug"
 
 	"github.com/miekg/dns"
 
-	"muster/dns/balance"
 	"muster/dns/internal/answers"
 	"muster/dns/resolve"
 )
@@ -20,11 +20,22 @@ const (
 	completedVariant                     // with the recursors' records, which depend on the next two flags
 	withDO
 	withCD
-	anyOverUDP // it gets fewer records; only large responses are shared between UDP and TCP
+	anyOverUDP  // it gets fewer records; only large responses are shared between UDP and TCP
+	firstWinner // the bits from here on number the winner of a choice, from 1
 )
 
-// maxChoices limits the answers among which a reply chooses. A miss resolves them all.
-const maxChoices = 16
+// withWinner returns the variant for one of the answers among which a reply chooses.
+func (v variant) withWinner(winner int) variant { return v + firstWinner*variant(winner+1) }
+
+// winner is the argument of withWinner, or -1.
+func (v variant) winner() int { return int(v/firstWinner) - 1 }
+
+// mix returns the hash of this variant of a question. No two variants get the same. The winners of a choice differ only
+// in high bits, and the product spreads them over a table.
+func (v variant) mix(hash uint64) uint64 {
+	const odd = 0x9e3779b97f4a7c15
+	return hash ^ bits.RotateLeft64(uint64(v)*odd, 32)
+}
 
 // builder builds the response to a cache's current query.
 type builder struct {
@@ -57,31 +68,44 @@ func (c *Cache) compileSubset(v variant, only resolve.Subset) (resp *answers.Res
 		return nil
 	}
 	b := builder{Cache: c, variant: v, only: only}
-	if resp = b.build(query, 0); resp != nil && !resp.Slow && b.deps.Choice != nil {
-		resp = b.buildChoice(query, resp)
-	}
+	resp = b.build(query)
 	if resp != nil {
+		resp.Validity = b.deps.Validity
+		resp.Inventable = b.deps.Inventable
 		resp.Conditional = !resp.OnlyWatches()
 		resp.ComputeSize()
 	}
 	return resp
 }
 
-// build builds one response. chosen selects the answer if there is a choice.
-func (b *builder) build(query *query, chosen int) (resp *answers.Response) {
-	b.deps, b.source.used = &resolve.Dependencies{Chosen: chosen, Recent: &b.h.recent}, false
+// build builds the response of the builder's variant.
+func (b *builder) build(query *query) (resp *answers.Response) {
+	b.deps = &resolve.Dependencies{Recent: &b.h.recent}
 	b.deps.Restrict(b.only)
+	b.source.used = false
 	a, ok := b.resolve(query.question)
-	if !ok {
+
+	hasChoice := b.deps.Choice != nil
+	wanted := b.variant.winner()
+	switch {
+	case hasChoice && wanted < 0:
+		return b.buildChoice()
+	case wanted >= 0 && (!hasChoice || b.deps.Winner != wanted):
+		return nil // the copy of another datacenter has changed since the draw
+	case !ok:
 		return nil
 	}
+
 	completes := b.set.completes(&a)
 	forwarded := a.Reason.Kind == resolve.NotInZone && b.set.recursor != nil
 	fast := !forwarded && !b.source.used && !b.deps.PerReply
+	lacksReply := false // of a recursor
 	if fast && completes && b.variant&completedVariant != 0 {
-		fast = b.complete(&a)
+		lacksReply = !b.complete(&a)
+		fast = !lacksReply
 	}
-	patchable := b.variant&signedVariant == 0 && (b.only.Entries != nil || a.Instances >= b.h.large.minInstances) && b.patchable(&b.query, &a, b.deps)
+	worthPatching := b.only.Entries != nil || a.Instances >= min(minPatched, b.h.large.minInstances)
+	patchable := worthPatching && b.variant == 0 && b.patchable(&b.query, &a, b.deps)
 	if b.only.Entries != nil {
 		a.Extra = nil
 	}
@@ -90,51 +114,38 @@ func (b *builder) build(query *query, chosen int) (resp *answers.Response) {
 	}
 	if resp == nil {
 		resp = answers.Slow(&b.query)
+		resp.PerReply = !forwarded && !lacksReply
 	}
 	resp.Completes, resp.Unsigned = completes, a.Unsigned != resolve.OK
 	resp.Cell = b.hitCell(b.query.Qtype, resp.Rcode(), false)
-	resp.Validity, resp.Reason, resp.Instances = b.deps.Validity, a.Reason, a.Instances
+	resp.Reason = a.Reason
+	resp.Instances = a.Instances
+	resp.Patch.Generation = b.generation
+	resp.Patch.Version = b.view.Snapshot.Version()
 	return resp
 }
 
 // resolve returns the catalog's answer, with signatures if the variant has them. ok is false if only the slow path can
 // get those.
 func (b *builder) resolve(of dns.Question) (a resolve.Answer, ok bool) {
-	q := resolve.Question{Name: of.Name, Type: of.Qtype, UDP: b.udp, NoEDNS: b.variant&limitedVariant != 0}
+	q := resolve.Question{
+		Name: of.Name, Type: of.Qtype, UDP: b.udp, NoEDNS: b.variant&limitedVariant != 0, Ticket: b.missed.ticket,
+	}
 	if b.variant&signedVariant != 0 {
 		return b.resolveSigned(q)
 	}
 	return b.set.resolver.ResolveTracked(q, b.view, b.rng, b.deps), true
 }
 
-// buildChoice builds the other answers of a choice. It caches all or none, because the slow path would draw again and
-// so favour the cached ones.
-func (b *builder) buildChoice(query *query, first *answers.Response) *answers.Response {
-	shares, all := b.deps.Choice, []*answers.Response{first}
-	whole := *first
-	for len(shares) <= maxChoices && len(all) < len(shares) {
-		next := b.build(query, len(all))
-		if next == nil {
-			return nil
-		}
-		whole.Validity = whole.And(&next.Validity)
-		if next.Slow {
-			break
-		}
-		whole.Completes = whole.Completes || next.Completes
-		all = append(all, next)
+// buildChoice builds the response for a question that has one of several answers. Each of those is built when it first
+// wins, and reads the whole service. For a large service that would hold the worker up too long.
+func (b *builder) buildChoice() *answers.Response {
+	if b.deps.Choice.Len() >= b.h.large.minInstances {
+		resp := answers.Slow(&b.query)
+		resp.PerReply = true
+		return resp
 	}
-	if len(all) < len(shares) {
-		slow := answers.Slow(&b.query)
-		slow.Validity = whole.Validity
-		return slow
-	}
-	plan, order := balance.NewPlan(shares, 1)
-	whole.Choice = &answers.Choice{Plan: plan}
-	for _, i := range order {
-		whole.Choice.Responses = append(whole.Choice.Responses, all[i])
-	}
-	return &whole
+	return answers.ChoiceAmong(&b.query, b.deps.Choice)
 }
 
 // trackedSource is a random source that records whether it was used. Answers that used it cannot be cached.

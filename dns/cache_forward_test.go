@@ -42,6 +42,10 @@ func dialUpstream(context.Context, string, string) (net.Conn, error) {
 }
 
 func upstreamReply(query *mdns.Msg) *mdns.Msg {
+	if strings.HasSuffix(query.Question[0].Name, ".hosts.test.") {
+		return hostReply(query)
+	}
+
 	m, name := new(mdns.Msg).SetReply(query), query.Question[0].Name
 	m.Authoritative, m.AuthenticatedData, m.Compress = true, true, true
 	add := func(to *[]mdns.RR, format string, args ...any) {

@@ -9,12 +9,10 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/catalog"
 	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/internal/answers"
 	"muster/dns/internal/wire"
-	"muster/dns/resolve"
 )
 
 const (
@@ -49,8 +47,6 @@ type largeAnswer struct {
 	resp       *answers.Response // nil if it cannot be cached
 	inputs     inputs
 	generation state.Generation // when the response was built, or failed to build
-	// version is the version of the snapshot that the response was built from.
-	version uint64
 }
 
 // largeKey appends the current query's key in largeAnswers to space.
@@ -131,9 +127,9 @@ func (s *largeAnswers) setSize(l *largeAnswer, size int) {
 	s.count.Store(int32(len(s.entries)))
 }
 
-// compileShared is compile, but shares large responses between workers. It returns nil if a large response must be
+// compileShared is renew, but shares large responses between workers. It returns nil if a large response must be
 // rebuilt. The slow path does that, so that the worker is not held up.
-func (c *Cache) compileShared(v variant) *answers.Response {
+func (c *Cache) compileShared(outdated *answers.Response, v variant) *answers.Response {
 	if v&^limitedVariant != 0 {
 		return c.compile(v)
 	}
@@ -150,8 +146,8 @@ func (c *Cache) compileShared(v variant) *answers.Response {
 		}
 		return l.copyFor(c, q)
 	}
-	resp := c.compile(v)
-	if resp != nil && resp.Choice == nil && resp.Instances >= c.h.large.minInstances {
+	resp := c.renew(outdated, v)
+	if resp != nil && resp.Instances >= c.h.large.minInstances {
 		l := c.h.large.add(key, c.now)
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -171,23 +167,19 @@ func (l *largeAnswer) get(c *Cache, q *answers.Query) *answers.Response {
 	if !c.usable {
 		return nil
 	}
-	var resp *answers.Response
-	if l.inputs == c.inputs && l.generation.SameState(c.generation) {
-		resp = c.patch(l)
-		if resp != nil && c.h.large.patched != nil {
-			c.h.large.patched(resp, c.compile(c.variant()))
-		}
+
+	var outdated *answers.Response
+	if l.inputs == c.inputs {
+		outdated = l.resp
 	}
-	if resp == nil {
-		resp = c.compile(c.variant())
-	}
+	resp := c.renew(outdated, c.variant())
 	l.put(c, resp)
 	return l.copyFor(c, q)
 }
 
 // valid reports whether building the response again would give the same result.
 func (l *largeAnswer) valid(c *Cache) bool {
-	if l.inputs != c.inputs || !l.generation.SameState(c.generation) {
+	if l.inputs != c.inputs || !l.generation.SameWatches(c.generation) {
 		return false
 	}
 	return l.resp == nil && l.generation == c.generation || l.resp != nil && l.resp.Holds(c.now)
@@ -195,7 +187,7 @@ func (l *largeAnswer) valid(c *Cache) bool {
 
 // copyFor returns a shallow copy of the response with the worker's own metrics cell.
 func (l *largeAnswer) copyFor(c *Cache, q *answers.Query) *answers.Response {
-	if l.resp == nil || l.resp.Choice != nil { // the cells of a choice belong to the worker that built it
+	if l.resp == nil || l.resp.Choice != nil { // only a worker has the responses for its winners
 		return nil
 	}
 	own := *l.resp
@@ -204,7 +196,10 @@ func (l *largeAnswer) copyFor(c *Cache, q *answers.Query) *answers.Response {
 }
 
 func (l *largeAnswer) put(c *Cache, resp *answers.Response) {
-	l.resp, l.inputs, l.generation, l.version = resp, c.inputs, c.generation, c.view.Snapshot.Version()
+	l.resp = resp
+	l.inputs = c.inputs
+	l.generation = c.generation
+
 	size := answers.SlotBytes
 	if resp != nil {
 		size = resp.Size
@@ -246,68 +241,11 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 		Limit: q.limit(), Serial: c.serial, Recursion: set.offersRecursion(q.client, q.forContainers),
 		MarkTC: q.udp && q.wantsTC(set), Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
-	resp = c.personalize(resp, &to, q.client)
+	c.personalize(resp, &to, q.client)
 	buf = append(buf, make([]byte, max(0, min(q.limit(), math.MaxUint16)-len(buf)))...)
 	n := resp.Write(buf, &c.query, &to, &c.picker)
 	if n == 0 {
 		return reply{}, false
 	}
 	return reply{msg: buf[:n], rcode: resp.Rcode(), qtype: dns.TypeToString[q.question.Qtype], reason: resp.Reason}, true
-}
-
-// maxPatched is the number of changed instances up to which a response is patched and not rebuilt.
-const maxPatched = 64
-
-// patchable reports whether an answer has one record per instance, or no records, and no limit other than the message
-// size.
-func (c *Cache) patchable(q *answers.Query, a *resolve.Answer, deps *resolve.Dependencies) bool {
-	switch {
-	case deps.Sample == nil, deps.Coupled, !deps.OnlyWatches(), c.set.cfg.ARecordLimit > 0, c.limited():
-		return false
-	case q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA && q.Qtype != dns.TypeSRV:
-		return false
-	case len(deps.Draws) == 0:
-		return len(a.Answer) == 0
-	}
-	return len(deps.Draws) == 1
-}
-
-// patch updates a large response after a few instances have changed. It returns nil if the response must be rebuilt.
-//
-// The resolver sees only the changed instances and one unchanged instance, the witness. If the witness's record or the
-// fixed part of the response differs, the change affects more than single instances.
-func (c *Cache) patch(l *largeAnswer) *answers.Response {
-	old, snap := l.resp, c.view.Snapshot
-	if old == nil || old.Patch.Service == "" || snap.Version() < l.version {
-		return nil
-	}
-	names, ok := snap.ChangedInstances(old.Patch.Service, l.version, maxPatched)
-	if !ok {
-		return nil
-	}
-	var entries []catalog.Entry
-	include := func(n state.RowRef) bool {
-		i := snap.Instance(n.Node, n.ServiceID)
-		if i == nil || !catalog.EqualFold(i.Name, old.Patch.Service) {
-			return false
-		}
-		entries = append(entries, snap.EntryOf(i))
-		return true
-	}
-	changed := make(map[uint64]bool, len(names))
-	for _, n := range names {
-		changed[balance.Position(n.Node, n.ServiceID)] = true
-		include(n)
-	}
-	witness := uint64(0)
-	for _, n := range old.Patch.Sample {
-		if at := balance.Position(n.Node, n.ServiceID); witness == 0 && !changed[at] && include(n) {
-			witness = at
-		}
-	}
-	if witness == 0 {
-		return nil
-	}
-	part := c.compileSubset(0, resolve.Subset{Service: old.Patch.Service, Entries: entries})
-	return old.Merge(part, changed, witness)
 }

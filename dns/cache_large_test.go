@@ -261,3 +261,42 @@ func change(t testing.TB, state *state.State, i int) {
 		t.Fatal(err)
 	}
 }
+
+// A worker patches its own response for a service of medium size, and never misses an exclusion by that.
+func TestWorkerPatches(t *testing.T) {
+	for instances, wantPatches := range map[int]int{23: 0, 24: 2, 499: 2} {
+		rows := catalogOf(t, 1, instances)
+		src := newAgentSource(rows)
+		a := newAgent(t, src, nil)
+		a.useTCP()
+		patches := dns.CheckPatches(a.Handler, func(what string) { t.Error(what) })
+		entries := rows.Snapshot().Entries("s0")
+
+		setStatus := func(status catalog.Status) func() {
+			e := entries[1]
+			check := &catalog.Check{ID: "up", ServiceID: e.Instance.ID, Status: status}
+			return func() { dnstest.Apply(t, rows, &command.Register{Node: *e.Node, Checks: []*catalog.Check{check}}) }
+		}
+		exclude := func() { src.Set([]state.Exclusion{{Node: entries[2].Node.Name, ID: entries[2].Instance.ID}}) }
+
+		for i, step := range []struct {
+			change  func()
+			missing int
+		}{
+			{func() {}, 0},
+			{setStatus(catalog.Passing), 0}, // the catalog lists changed rows only after somebody has asked
+			{setStatus(catalog.Critical), 1},
+			{exclude, 2},
+			{setStatus(catalog.Passing), 1},
+		} {
+			step.change()
+			reply, fast := a.serve(dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0), dnstest.Localhost)
+			if got := len(unpack(t, reply).Answer); !fast || got != instances-step.missing {
+				t.Errorf("%d instances, step %d: fast path: %v, %d addresses", instances, i, fast, got)
+			}
+		}
+		if *patches != wantPatches {
+			t.Errorf("%d instances: %d patches, want %d", instances, *patches, wantPatches)
+		}
+	}
+}

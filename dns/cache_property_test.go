@@ -106,7 +106,7 @@ func drawCatalog(t *rapid.T) *state.State {
 func (p *pair) disturb(t *rapid.T) {
 	ages := rapid.SampledFrom([]time.Duration{0, 0, 6 * time.Second, 7 * time.Second, 20 * time.Second, 2 * time.Minute, 2 * time.Hour})
 	dc := p.src.copies[rapid.SampledFrom([]string{"dc2", "dc3"}).Draw(t, "datacenter")]
-	switch rapid.IntRange(0, 9).Draw(t, "input") {
+	switch rapid.IntRange(0, 10).Draw(t, "input") {
 	case 0, 1:
 		p.src.age = ages.Draw(t, "age")
 	case 2, 3:
@@ -115,11 +115,12 @@ func (p *pair) disturb(t *rapid.T) {
 		*rapid.SampledFrom([]*bool{&dc.unknown, &dc.loading, &dc.stopped}).Draw(t, "flag") = rapid.Bool().Draw(t, "set")
 	case 5:
 		dc.State = drawCatalog(t)
-	case 6:
+	case 6, 7:
+		kinds := rapid.SampledFrom([]state.ExclusionKind{state.Failed, state.Failed, state.Removed, state.Untagged, state.HostDown})
 		var failed []state.Exclusion
 		for i := range p.state.Snapshot().Instances {
 			if len(failed) < 5 && rapid.Bool().Draw(t, "announced") {
-				failed = append(failed, state.Exclusion{Node: i.Node, ID: i.ID})
+				failed = append(failed, state.Exclusion{Node: i.Node, ID: i.ID, Kind: kinds.Draw(t, "kind"), Tag: "blue"})
 			}
 		}
 		p.src.Set(failed)

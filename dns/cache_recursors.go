@@ -47,9 +47,6 @@ func (b *builder) follow(a *resolve.Answer) bool {
 // addTargets is [Handler.addTargets].
 func (b *builder) addTargets(a *resolve.Answer) bool {
 	targets := b.set.resolver.ExternalTargets(a)
-	if len(targets) == resolve.MaxTargets { // there may be more, and each reply then looks up others
-		return false
-	}
 	var found [][]dns.RR
 	for _, question := range addressQuestions(targets) {
 		rest, ok := b.peek(question)

@@ -1,6 +1,7 @@
 package dns_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -65,6 +66,7 @@ type agent struct {
 	*meteredCache
 	*dns.Handler
 	out []byte
+	tcp bool
 }
 
 func newAgent(t *testing.T, src resolve.Source, servers dns.Servers) *agent {
@@ -75,7 +77,21 @@ func newAgent(t *testing.T, src resolve.Source, servers dns.Servers) *agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(h.Recursors().Close)
-	return &agent{&meteredCache{t, h.NewCacheDriver(true, 1), reg}, h, make([]byte, mdns.MaxMsgSize)}
+	return &agent{meteredCache: &meteredCache{t, h.NewCacheDriver(true, 1), reg}, Handler: h, out: make([]byte, mdns.MaxMsgSize)}
+}
+
+func (a *agent) useTCP() {
+	a.tcp = true
+	a.cache = a.NewCacheDriver(false, 1)
+}
+
+// costOfRepeating asks 11 times. It returns how many answers were built, and the allocations for each query.
+func (a *agent) costOfRepeating(query []byte) (built, allocations float64) {
+	a.cache.FlushMetrics()
+	before := a.paths()
+	allocations = testing.AllocsPerRun(10, func() { a.serve(query, dnstest.Localhost) })
+	after := a.paths()
+	return after["slow"] + after["miss"] - before["slow"] - before["miss"], allocations
 }
 
 // serve returns the reply, which is valid until the next call, and whether it came from the cache.
@@ -83,7 +99,10 @@ func (a *agent) serve(query []byte, client netip.Addr) (reply []byte, fast bool)
 	if n, ok := a.cache.Answer(a.out, query, client); ok {
 		return a.out[:n], true
 	}
-	return exchange(&dnstest.Writer{From: client, OverUDP: true}, a.Handler, query), false
+
+	w := &dnstest.Writer{From: client, OverUDP: !a.tcp}
+	a.ServeWire(dns.WithMiss(context.Background(), a.cache.Missed()), w, query)
+	return w.Replies[0], false
 }
 
 const estate = `
@@ -195,17 +214,70 @@ func TestRepeatedQueriesAreCached(t *testing.T) {
 					for range 50 { // enough to draw each of two answers
 						a.serve(query, dnstest.Localhost)
 					}
-					a.cache.FlushMetrics()
-					before := a.paths()
-					allocations := testing.AllocsPerRun(10, func() { a.serve(query, dnstest.Localhost) })
-					after := a.paths()
-					built := after["slow"] + after["miss"] - before["slow"] - before["miss"]
+					built, allocations := a.costOfRepeating(query)
 					if !slices.Contains(perReply, ask) && !slices.Contains(c.slow, ask) && built+allocations > 0 {
 						t.Errorf("%s: %v of 11 queries were resolved anew, with %v allocations each", ask, built, allocations)
 					}
 				}
 			})
 		})
+	}
+
+	testSizesOfHostNames(t)
+}
+
+// An instance that fails and recovers without servers costs only the answers of its own service.
+func TestExclusionsKeepOtherAnswers(t *testing.T) {
+	_, src := newEstate(t)
+	src.age = time.Hour
+	a := newAgent(t, src, nil)
+	web := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
+	other := dnstest.PackQuery(t, "n2.node.consul.", mdns.TypeA, 0)
+	another := dnstest.PackQuery(t, "_one._tcp.service.consul.", mdns.TypeSRV, 1232)
+	a.serve(another, dnstest.Localhost)
+	a.serve(other, dnstest.Localhost)
+	cached := []any{dns.CachedResponse(a.cache, other), dns.CachedResponse(a.cache, another)}
+
+	for _, step := range []struct {
+		exclusions []state.Exclusion
+		addresses  int
+	}{
+		{nil, 3},
+		{[]state.Exclusion{{Node: "n1", ID: "w1"}}, 2},
+		{[]state.Exclusion{{Node: "n1", ID: "w1"}, {Node: "n2", ID: "w2"}}, 1},
+		{[]state.Exclusion{{Node: "n2", ID: "w2"}}, 2},
+		{nil, 3},
+	} {
+		src.Set(step.exclusions)
+
+		reply, _ := a.serve(web, dnstest.Localhost)
+		if got := len(unpack(t, reply).Answer); got != step.addresses {
+			t.Errorf("without %v: %d addresses, want %d", step.exclusions, got, step.addresses)
+		}
+		for i, query := range [][]byte{other, another} {
+			a.serve(query, dnstest.Localhost)
+			if dns.CachedResponse(a.cache, query) != cached[i] {
+				t.Errorf("without %v: the answer for %s was built again", step.exclusions, unpack(t, query).Question[0].Name)
+			}
+		}
+	}
+}
+
+// Each kind of miss has its own lane, so that a flood of one fails no other.
+func TestLanesOfMisses(t *testing.T) {
+	_, src := newEstate(t)
+	a := newAgent(t, src, nil)
+	for ask, want := range map[string]dns.Lane{
+		"hosted.service.consul. A":    dns.OwnLane, // until the recursors have answered
+		"near-ip.query.consul. A":     dns.PerReplyLane,
+		"_web._tcp.consul. PTR":       dns.PerReplyLane,
+		"new.example.com. A":          dns.OutsideLane,
+		"1.2.0.192.in-addr.arpa. PTR": dns.OutsideLane,
+	} {
+		_, fast := a.cache.Answer(a.out, recursiveQuery(t, ask), dnstest.Localhost)
+		if got := a.cache.Missed().Lane; fast || got != want {
+			t.Errorf("%s: fast path: %v, lane %d, want lane %d", ask, fast, got, want)
+		}
 	}
 }
 

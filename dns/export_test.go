@@ -57,6 +57,12 @@ func (c CacheDriver) Stored() (responses, bytes int) {
 	return responses, bytes
 }
 
+// InventedBytes returns the size of the responses in the small table.
+func (c CacheDriver) InventedBytes() int { return c.c.invented.Bytes() }
+
+// Missed calls [Cache.Missed].
+func (c CacheDriver) Missed() Miss { return c.c.Missed() }
+
 // Slots returns the size of the main table.
 func (c CacheDriver) Slots() int {
 	_, slots, _ := c.c.table.Usage()

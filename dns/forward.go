@@ -2,9 +2,7 @@ package dns
 
 import (
 	"context"
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -325,47 +323,4 @@ func (h *Handler) NoRecursorFor(e *resolve.Explanation) string {
 		return ""
 	}
 	return target
-}
-
-// targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
-const targetWait = 500 * time.Millisecond
-
-// addTargets asks the recursors for the addresses of SRV targets and adds them to the answer (RFC 2782). Late replies
-// are left out.
-func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a resolve.Answer, targets []string) resolve.Answer {
-	ctx, cancel := context.WithTimeout(ctx, targetWait)
-	defer cancel()
-	questions := addressQuestions(targets)
-	found := make([][]dns.RR, len(questions))
-	var asking sync.WaitGroup
-	for i, question := range questions {
-		asking.Go(func() {
-			found[i] = chainFrom(question.Name, question.Qtype, h.askRecursors(ctx, set, q, question, part).Answer)
-		})
-	}
-	asking.Wait()
-	return withExtra(a, found)
-}
-
-// addressQuestions returns the questions for both address families of each name.
-func addressQuestions(names []string) (questions []dns.Question) {
-	for _, name := range names {
-		for _, qtype := range [...]uint16{dns.TypeA, dns.TypeAAAA} {
-			questions = append(questions, dns.Question{Name: name, Qtype: qtype, Qclass: dns.ClassINET})
-		}
-	}
-	return questions
-}
-
-// withExtra adds records to the additional section, each once.
-func withExtra(a resolve.Answer, found [][]dns.RR) resolve.Answer {
-	a.Extra = slices.Clip(a.Extra)
-	for _, records := range found {
-		for _, rr := range records {
-			if !slices.ContainsFunc(a.Extra, func(have dns.RR) bool { return dns.IsDuplicate(have, rr) }) {
-				a.Extra = append(a.Extra, rr)
-			}
-		}
-	}
-	return a
 }

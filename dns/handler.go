@@ -300,7 +300,7 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 		q.recursed = true
 		return h.follow(ctx, set, q, a)
 	}
-	if set.recurses(q) {
+	if set.recurses(q) && !a.LeavesNoRoom(q.limit()) {
 		if targets := set.resolver.ExternalTargets(&a); len(targets) > 0 {
 			q.recursed = true
 			return h.addTargets(ctx, set, q, a, targets)
@@ -313,7 +313,7 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 func (h *Handler) resolveOwn(ctx context.Context, set *settings, q *query, name string) resolve.Answer {
 	view, question := h.src.View(), resolve.Question{
 		Name: name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
-		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), Room: q.room,
+		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), Room: q.room, Ticket: ticketOf(ctx),
 	}
 	if view.Signing != nil && q.edns.DO {
 		return h.resolveSigned(ctx, set, question, view)

@@ -61,23 +61,6 @@ func Choose(rng *rand.Rand, shares []Share, k int, seed Seed, stable bool) []int
 	return out
 }
 
-// Possible returns the indexes that [Choose] can return for a single record: those of the best priority, and among them
-// those with a weight, if there are any.
-func Possible(shares []Share) (indexes []int) {
-	best := shares[0]
-	for _, s := range shares {
-		if s.Better(best) {
-			best = s
-		}
-	}
-	for i, s := range shares {
-		if s.Priority == best.Priority && (s.Weight > 0 || best.Weight <= 0) {
-			indexes = append(indexes, i)
-		}
-	}
-	return indexes
-}
-
 // GlobalSource is a rand.Source that reads the process-wide generator. It has no state, so a rand.Rand made from it is
 // safe for concurrent use.
 type GlobalSource struct{}

@@ -82,6 +82,19 @@ func (r *Resolver) Outside(name []byte) bool {
 	return true
 }
 
+// InDomains reports whether a name is in one of our domains. Reverse names are not. The name is lower case and in wire
+// format. InDomains allocates nothing.
+func (r *Resolver) InDomains(name []byte) bool {
+	for ; name[0] != 0; name = name[1+name[0]:] {
+		for _, z := range r.zones {
+			if string(name) == z.wire {
+				return !z.reverse
+			}
+		}
+	}
+	return false
+}
+
 // splitZone returns the zone of a lower-case name in wire format, and appends the labels below the origin to into. The
 // labels share the name's memory. It returns nothing if no zone matches or into is too small.
 func (r *Resolver) splitZone(name []byte, into []string) (*zone, []string) {

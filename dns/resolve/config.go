@@ -168,7 +168,7 @@ type SOA struct {
 
 // Limits bound connections and work. All but Resolving must be positive.
 type Limits struct {
-	InFlight     int           // queries on the slow path, over all transports; more get SERVFAIL
+	InFlight     int           // queries in each lane of the slow path, over all transports; more get SERVFAIL
 	Forwards     int           // of those, queries that wait for recursors; more get SERVFAIL
 	Resolving    int           // of those, queries that use a processor; 0 means half of the processors
 	Conns        int           // connections; a new one evicts the longest idle one, or is closed if none is idle

@@ -20,6 +20,16 @@ func preparedQuery(labels []string, joined string) request {
 	return r
 }
 
+// hasInventedProtocol reports whether the name is _NAME._ANY.query with a protocol that nobody uses.
+func (r request) hasInventedProtocol() bool {
+	if !r.noAlias {
+		return false
+	}
+
+	protocol := r.label[len(r.stem)+1:]
+	return !catalog.EqualFold(protocol, "_tcp") && !catalog.EqualFold(protocol, "_udp")
+}
+
 // prepared answers a prepared query, from this datacenter or a failover datacenter.
 func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	name := catalog.Fold(r.query) // the query's letter case must not affect a template's result
@@ -27,7 +37,11 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	if q == nil {
 		return l.noQuery(r, Reason{Kind: NoPreparedQuery})
 	}
-	q = q.Render(name)
+	rendered := q.Render(name)
+	l.snap.markInventable(q.Template != nil && !catalog.EqualFold(name, q.Name+rendered.Service.Service))
+	l.snap.markInventable(r.hasInventedProtocol())
+
+	q = rendered
 	l = l.runAs(q)
 	l.step.query(q)
 	source := &querySource{lookup: l}

@@ -161,24 +161,32 @@ func (l *lookup) pick(shares []balance.Share, q Quota) []int {
 }
 
 // pickOne returns the index of one share, which is drawn anew for each reply. Unlike with pick, the rest of the answer
-// may depend on it. So a tracked lookup adds a Choice, and the cache resolves each possible answer.
+// may depend on it. So a tracked lookup adds a Choice, and the cache has a response for each winner.
 func (l *lookup) pickOne(shares []balance.Share) int {
+	lottery := balance.NewLottery(shares)
+	if lottery.Len() == 1 {
+		return lottery.Winner(0)
+	}
+
+	// The query's ticket is for its first choice. An alias can lead to a second one, which must not follow the first.
+	ticket := l.ticket
+	l.ticket = 0
+
 	deps := l.snap.Dependencies
-	if deps == nil {
-		return balance.Choose(l.rng, shares, 1, 0, false)[0]
+	if deps == nil && ticket == 0 {
+		ticket = balance.Ticket(l.rng.Uint64())
 	}
-	possible := balance.Possible(shares)
-	if len(possible) == 1 {
-		return possible[0]
-	}
-	if deps.Choice != nil || deps.Chosen >= len(possible) { // a second choice, or a remote copy has just changed
+	winner := lottery.Winner(ticket)
+
+	switch {
+	case deps == nil:
+	case deps.Choice != nil:
 		deps.PerReply = true
-		return possible[0]
+	default:
+		deps.Choice = lottery
+		deps.Winner = winner
 	}
-	for _, i := range possible {
-		deps.Choice = append(deps.Choice, shares[i])
-	}
-	return possible[deps.Chosen]
+	return winner
 }
 
 // smallestRecord is the size of an A record with a compressed owner. No selectable record is shorter.

@@ -132,23 +132,37 @@ func (g *glue) addHost(host string) {
 	}
 }
 
-// MaxTargets limits the SRV targets that are looked up for one reply.
-const MaxTargets = 16
-
-// ExternalTargets returns the distinct SRV targets of an answer that are outside our zones, up to 16.
+// ExternalTargets returns the distinct SRV targets of an answer that are outside our zones.
 func (r *Resolver) ExternalTargets(a *Answer) []string {
-	var out []string
+	var targets []string
+	seen := map[string]bool{}
 	for _, rr := range a.Answer {
 		srv, ok := rr.(*dns.SRV)
-		if !ok || len(out) == MaxTargets {
+		if !ok {
 			break
 		}
-		same := func(name string) bool { return catalog.EqualFold(name, srv.Target) }
-		if !slices.ContainsFunc(out, same) && r.zoneOf(splitName(srv.Target)) == nil {
-			out = append(out, srv.Target)
+		if r.Owns(srv.Target) {
+			continue
+		}
+
+		folded := catalog.Fold(srv.Target)
+		if !seen[folded] {
+			seen[folded] = true
+			targets = append(targets, srv.Target)
 		}
 	}
-	return out
+	return targets
+}
+
+// LeavesNoRoom reports whether an answer's SRV records certainly overflow a reply of this size. The reply then has no
+// additional section.
+func (a *Answer) LeavesNoRoom(size int) bool {
+	for _, rr := range a.Answer {
+		if srv, ok := rr.(*dns.SRV); ok {
+			size -= minSRVSize + len(srv.Target)
+		}
+	}
+	return size < 0
 }
 
 // bindings answers with HTTPS or SVCB records (RFC 9460) for the instances that declare protocols. ok is false if there

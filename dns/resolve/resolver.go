@@ -21,6 +21,8 @@ type Question struct {
 	NoEDNS bool
 	// Client is the client's address or subnet. Prepared queries can sort by distance from it. It may be invalid.
 	Client netip.Addr
+	// Ticket selects the answer if a reply has one of several, such as a host name. With 0, Resolve draws one.
+	Ticket balance.Ticket
 
 	skipDynamic bool         // ignore dynamic records
 	everyAlias  bool         // answer a CNAME query with all host names, of which a client gets one
@@ -187,7 +189,12 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Depe
 	default:
 		return notInZone()
 	}
-	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, room: q.Room, signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias, trace: t}
+
+	l := &lookup{
+		Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, trace: t,
+		udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, ticket: q.Ticket, room: q.Room,
+		signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias,
+	}
 	a := l.in(z, labels, q.Name).answer(labels, q.Type)
 	a.Stale = a.Stale || v.Age > r.cfg.StaleAfter
 	a.Private = z == private && !z.designated
@@ -218,7 +225,8 @@ type lookup struct {
 	prefers     bool
 	client      netip.Addr
 	seed        balance.Seed
-	room        int // as in Question
+	ticket      balance.Ticket // as in Question; 0 once it is used
+	room        int            // as in Question
 	signed      bool
 	skipDynamic bool       // as in Question
 	everyAlias  bool       // as in Question

@@ -41,6 +41,10 @@ func (l *lookup) tagFilter(entries []catalog.Entry, tag string) instanceFilter {
 	}
 }
 
+// usualTagLabels is how many labels the tag part of a name has at most in ordinary use. Tags can repeat and come in any
+// order, so longer names have no limit.
+const usualTagLabels = 3
+
 // service answers any form of a service's name.
 func (l *lookup) service(r request, qtype uint16) Answer {
 	entries := l.snap.Entries(r.service)
@@ -57,6 +61,7 @@ func (l *lookup) service(r request, qtype uint16) Answer {
 	}
 	useNamedPort(live, r.tag)
 	l.prefers = true
+	l.snap.markInventable(strings.Count(r.tag, ".") >= usualTagLabels)
 	l.snap.addService(r.service, live)
 	l.snap.markCoupled(r.tag != "" || l.cfg.SortByRTT || l.cfg.PreferLocal || !l.snap.Unrestricted() || l.snap.translateWAN)
 	a := l.serve(r, live, l.serviceTTL(r.service, live), qtype)

@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"slices"
 	"time"
 
 	"muster/catalog"
@@ -19,11 +18,6 @@ type Validity struct {
 
 // OnlyWatches reports whether the answer stays valid until a watch fires.
 func (v *Validity) OnlyWatches() bool { return len(v.Conditions) == 0 && v.End.IsZero() }
-
-// And returns the validity of something that is made from two answers.
-func (v *Validity) And(o *Validity) Validity {
-	return Validity{slices.Concat(v.Watches, o.Watches), slices.Concat(v.Conditions, o.Conditions), earlier(v.End, o.End)}
-}
 
 // earlier returns the earlier of two ends.
 func earlier(a, b time.Time) time.Time {
@@ -55,11 +49,14 @@ func (v *Validity) Holds(now time.Time) bool {
 type Dependencies struct {
 	Validity
 	Draws []Draw
-	// Choice is set if each reply has one of several answers. Chosen selects it, and is set by the caller.
-	Choice []balance.Share
-	Chosen int
+	// Choice is set if each reply has one of several answers. This answer is the one for Winner, which Question.Ticket has
+	// selected.
+	Choice *balance.Lottery
+	Winner int
 	// PerReply is set if the answer differs for each reply in a way that Draws and Choice do not describe.
 	PerReply bool
+	// Inventable is set if clients can invent any number of other names that get the same records.
+	Inventable bool
 
 	// Recent is set by the caller, and makes reading a service again cheaper. It may be nil.
 	Recent *RecentEntries
@@ -100,6 +97,12 @@ func (w *Dependencies) Until(end time.Time) {
 func (w *Dependencies) markPerReply() {
 	if w != nil {
 		w.PerReply = true
+	}
+}
+
+func (w *Dependencies) markInventable(inventable bool) {
+	if w != nil && inventable {
+		w.Inventable = true
 	}
 }
 

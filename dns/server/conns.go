@@ -163,11 +163,14 @@ func (s *Server) exchange(c *clientConn, query []byte) ([]byte, error) {
 	if evicted {
 		return nil, errEvicted
 	}
-	if framed, ok := c.cache.serve(query, nil, c, nil); ok {
+
+	framed, left := c.cache.serve(query, nil, c, nil)
+	if !left.missed {
 		return framed[2:], nil
 	}
+
 	w := &bufferedReply{client: c.client}
-	s.serveMiss(s.misses.enter(), w, query)
+	s.serveMiss(s.misses.enter(left.Miss), w, query)
 	if w.reply == nil {
 		return nil, errNoReply
 	}

@@ -1,5 +1,7 @@
 package server
 
+import "muster/dns"
+
 // ReadSingly makes a server that is not started yet read one packet at a time.
 func ReadSingly(s *Server) error {
 	for _, b := range s.bindings() {
@@ -24,7 +26,14 @@ func (s *Server) Take(conn stream) { s.serveStreamConn(conn) }
 
 // FillQueue takes all slots of the slow path for good.
 func (s *Server) FillQueue() {
-	for range cap(s.misses.slots) {
-		s.misses.enter()
+	for lane := range dns.Lanes {
+		s.FillLane(lane)
+	}
+}
+
+// FillLane takes all slots of one lane for good.
+func (s *Server) FillLane(lane dns.Lane) {
+	for range cap(s.misses[lane].slots) {
+		s.misses.enter(dns.Miss{Lane: lane})
 	}
 }

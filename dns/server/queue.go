@@ -21,7 +21,28 @@ func newCache(h *dns.Handler, udp bool, workers int) *dns.Cache {
 	return c
 }
 
-// missQueue limits the memory and the CPU time of the slow path. A query first takes a slot, and then waits for a turn.
+// missQueues has a queue for each lane. They share nothing, so a full one holds no other up.
+type missQueues [dns.Lanes]*missQueue
+
+func newMissQueues(l resolve.Limits) (queues missQueues) {
+	for lane := range queues {
+		queues[lane] = newMissQueue(l)
+	}
+	return queues
+}
+
+// enter returns a place in the queue of the query's lane. It never blocks. If that is full, the place has no slot.
+func (queues *missQueues) enter(of dns.Miss) *miss {
+	m := &miss{Miss: of, queue: queues[of.Lane]}
+	select {
+	case m.queue.slots <- struct{}{}:
+		m.hasSlot = true
+	default:
+	}
+	return m
+}
+
+// missQueue limits the memory and the CPU time of one lane. A query first takes a slot, and then waits for a turn.
 type missQueue struct {
 	slots   chan struct{}      // one token per query on the slow path
 	turns   chan time.Duration // the free turns, each with the time that it was used since it last yielded
@@ -39,20 +60,11 @@ func newMissQueue(l resolve.Limits) *missQueue {
 
 // miss is one query's place in a missQueue.
 type miss struct {
+	dns.Miss
 	queue   *missQueue
 	hasSlot bool
 	hasTurn atomic.Bool
 	since   time.Time // the start of its turn, less the time that the turn was used before
-}
-
-// enter returns a place in the queue. It never blocks. If the queue is full, the place has no slot.
-func (q *missQueue) enter() *miss {
-	select {
-	case q.slots <- struct{}{}:
-		return &miss{queue: q, hasSlot: true}
-	default:
-		return &miss{queue: q}
-	}
 }
 
 // awaitTurn reports whether the query got a turn in time.
@@ -102,6 +114,7 @@ func (s *Server) serveMiss(m *miss, w dns.ResponseWriter, query []byte) {
 	case !m.awaitTurn():
 		s.Shed(w, query, metrics.ShedLate)
 	default:
-		s.ServeWire(dns.WithTurn(s.ctx, m), w, query)
+		ctx := dns.WithMiss(s.ctx, m.Miss)
+		s.ServeWire(dns.WithTurn(ctx, m), w, query)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http/httptest"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -148,6 +150,52 @@ func TestFullQueue(t *testing.T) {
 		hit := ask(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))
 		if miss != "SERVFAIL" || hit != "NOERROR" {
 			t.Errorf("%s: a miss gets %s, a cached name %s", transport, miss, hit)
+		}
+	}
+}
+
+// A full lane sheds only its own kind of query, also behind a cached one in the same TCP segment.
+func TestFullLane(t *testing.T) {
+	const browsing, outside = "_services._dns-sd._udp.consul. PTR", "1.2.0.192.in-addr.arpa. PTR"
+	for _, c := range []struct {
+		full dns.Lane
+		want map[string]string
+	}{
+		{dns.OwnLane, map[string]string{browsing: "NOERROR", outside: "NOERROR"}},
+		{dns.PerReplyLane, map[string]string{browsing: "SERVFAIL", outside: "NOERROR"}},
+		{dns.OutsideLane, map[string]string{browsing: "NOERROR", outside: "SERVFAIL"}},
+	} {
+		hosts := filepath.Join(t.TempDir(), "hosts")
+		if err := os.WriteFile(hosts, []byte("192.0.2.1 printer\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, _ := dnstest.StartServer(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
+			c.HostsFile = hosts
+		})
+		s.FillLane(c.full)
+		udp, err := net.Dial("udp", s.Addrs()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer udp.Close()
+
+		for ask, want := range c.want {
+			query := dnstest.PackQueryWith(t, ask, func(m *mdns.Msg) { m.RecursionDesired = true })
+			if got := rcodeOver(udp, query); got != want {
+				t.Errorf("lane %d is full: %s over UDP gets %s, want %s", c.full, ask, got, want)
+			}
+
+			tcp := &mdns.Conn{Conn: dial(t, s)}
+			cached := dnstest.PackQuery(t, "n1.node.consul.", mdns.TypeA, 0)
+			if _, err := tcp.Conn.Write(append(framed(cached), framed(query)...)); err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range []string{"NOERROR", want} {
+				reply, err := tcp.ReadMsg()
+				if err != nil || mdns.RcodeToString[reply.Rcode] != want {
+					t.Errorf("lane %d is full: %s over TCP: %v, want %s:\n%s", c.full, ask, err, want, reply)
+				}
+			}
 		}
 	}
 }

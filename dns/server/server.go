@@ -33,7 +33,7 @@ type Server struct {
 	metrics *metrics.DNS
 	cfg     resolve.Config // as passed to New; only Limits are used, which never change
 	conns   connTable
-	misses  *missQueue
+	misses  missQueues
 	caches  []*tcpCache // shared by the connections of all transports
 
 	handOver chan slowQuery // to a spare goroutine of the slow path
@@ -113,7 +113,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
-		misses: newMissQueue(cfg.Limits), handOver: make(chan slowQuery), closing: make(chan struct{}),
+		misses: newMissQueues(cfg.Limits), handOver: make(chan slowQuery), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, maxHandshakes()),
 	}
 	s.caches = newTCPCaches(h)

@@ -73,6 +73,7 @@ func (s *Server) serveConn(c *clientConn) {
 	defer replies.Wait()
 	r := bufio.NewReaderSize(c, maxQuery+2)
 	pipeline := make(chan struct{}, c.limits.Pipeline)
+	var left leftOver // the cache sees a query only once, because it may have drawn its answer
 	for {
 		err := s.await(c, r)
 		var query []byte
@@ -89,12 +90,20 @@ func (s *Server) serveConn(c *clientConn) {
 		// Wait for a blocked write, so that unread replies do not pile up.
 		c.writeLock <- struct{}{}
 		<-c.writeLock
-		if s.serveCached(c, query, r) {
-			continue
+
+		if !left.missed {
+			var cached []byte
+			cached, left = c.cache.serve(query, r, c, c.out[:0])
+			if len(cached) > 0 {
+				s.sendCached(c, cached)
+				continue
+			}
 		}
+
 		query = bytes.Clone(query)
 		pipeline <- struct{}{}
-		w := &tcpReply{clientConn: c, query: query, miss: s.misses.enter()}
+		w := &tcpReply{clientConn: c, query: query, miss: s.misses.enter(left.Miss)}
+		left = leftOver{}
 		serve := func() {
 			s.serveMiss(w.miss, w, query)
 			if w.late {
@@ -111,13 +120,8 @@ func (s *Server) serveConn(c *clientConn) {
 	}
 }
 
-// serveCached answers a query, and the buffered ones after it, from the cache. It reports false if the first needs the
-// slow path.
-func (s *Server) serveCached(c *clientConn, query []byte, r *bufio.Reader) bool {
-	replies, ok := c.cache.serve(query, r, c, c.out[:0])
-	if !ok {
-		return false
-	}
+// sendCached sends the replies that the cache has given in one piece.
+func (s *Server) sendCached(c *clientConn, replies []byte) {
 	if cap(replies) <= maxReusedBuffer {
 		c.out = replies
 	}
@@ -129,7 +133,6 @@ func (s *Server) serveCached(c *clientConn, query []byte, r *bufio.Reader) bool 
 		s.log.Debug("dns reply not sent", "client", c.client, "error", err)
 	}
 	s.conns.end(c, time.Now())
-	return true
 }
 
 // maxReusedBuffer is the largest reply buffer that a connection keeps.
@@ -325,12 +328,18 @@ func newTCPCaches(h *dns.Handler) []*tcpCache {
 	return caches
 }
 
+// leftOver describes the first query that a cache has not answered.
+type leftOver struct {
+	missed bool // false if the cache has not seen it
+	dns.Miss
+}
+
 // serve answers a query from the cache, and then the complete queries buffered in r until one needs the slow path. It
-// appends the length-prefixed replies to out and discards the answered queries from r. ok is false if the first query
-// needs the slow path. r may be nil.
-func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, ok bool) {
+// appends the length-prefixed replies to out and discards the answered queries from r. There are no replies if the first
+// query needs the slow path. r may be nil.
+func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, left leftOver) {
 	if !dns.IsSimpleQuery(query) {
-		return nil, false // without taking the lock
+		return nil, leftOver{missed: true} // without taking the lock
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -340,15 +349,15 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 	defer d.cache.End()
 	size, ok := d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client)
 	if !ok {
-		return nil, false
+		return nil, leftOver{missed: true, Miss: d.cache.Missed()}
 	}
 	for {
 		out = c.appendFramed(out, d.msg[:size], query)
 		if query = peekQuery(r); query == nil || len(out) > maxBatchedReplies {
-			return out, true
+			return out, leftOver{}
 		}
 		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client); !ok {
-			return out, true
+			return out, leftOver{missed: true, Miss: d.cache.Missed()}
 		}
 		_, _ = r.Discard(2 + len(query)) // cannot fail: the bytes are buffered
 	}

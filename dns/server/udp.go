@@ -78,7 +78,7 @@ func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
 		reply = containerReply{reply}
 	}
 
-	m := w.s.misses.enter()
+	m := w.s.misses.enter(w.cache.Missed())
 	if !m.hasSlot {
 		w.s.serveMiss(m, reply, query)
 		return

@@ -61,12 +61,18 @@ func (e *entry) repeats(now time.Time) bool {
 // aged returns the reply at an age.
 func (e *entry) aged(age time.Duration) Reply {
 	f := e.reply
-	f.age, f.stale, f.cached = wholeSeconds(age), age >= f.ttl, true
+	f.age = e.countdown(age)
+	f.stale = age >= f.ttl
+	f.cached = true
 	return f
 }
 
-// wholeSeconds rounds an age up.
-func wholeSeconds(age time.Duration) uint32 { return uint32((age + time.Second - 1) / time.Second) }
+// countdown returns what the TTLs have lost at an age: one for each second of the clock that has begun. All entries thus
+// count down at the same moment. An answer with the addresses of 100 targets would otherwise change 200 times a second.
+func (e *entry) countdown(age time.Duration) uint32 {
+	age += time.Duration(e.put.Nanosecond())
+	return uint32((age + time.Second - 1) / time.Second)
+}
 
 func (e *entry) bytes() int {
 	n := entryOverhead + len(e.key) + cap(e.reply.msg) + 2*cap(e.reply.ttls) + cap(e.reply.errors)
@@ -219,7 +225,7 @@ func (r *Resolver) AnswerCached(msg, key []byte, do, aliases bool, now time.Time
 	if f.err != nil || !e.fresh(age) || e.due(age) || len(f.errors) > 0 || f.alias && !aliases {
 		return 0, false
 	}
-	if size = f.write(msg, do, wholeSeconds(age), true); size > 0 {
+	if size = f.write(msg, do, e.countdown(age), true); size > 0 {
 		r.metrics.Hit()
 	}
 	return size, size > 0

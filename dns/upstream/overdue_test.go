@@ -32,7 +32,7 @@ func TestOverdueReply(t *testing.T) {
 			s.set(1, company)
 			s.want("db.corp.", "10.1.1.1 ttl 100 in 10ms")
 			time.Sleep(2 * time.Second)
-		}, "10.1.1.1 ttl 98 in 0s"},
+		}, "10.1.1.1 ttl 97 in 0s"},
 		"a flush drops it": {[]server{slow}, timedOut, func(s *stage) {
 			_, _ = s.Flush(".")
 			time.Sleep(3 * time.Second)

@@ -155,6 +155,21 @@ func (r *Resolver) Cached(q Question) (Reply, bool) {
 	return e.aged(age), true
 }
 
+// Has reports whether [Resolver.Cached] would find a reply. It counts nothing and renews nothing.
+func (r *Resolver) Has(q Question) bool {
+	rt := r.routes.Load()
+	e := rt.cache.peek(q.key())
+	if e == nil {
+		return false
+	}
+
+	age := time.Since(e.put)
+	if e.fresh(age) {
+		return true
+	}
+	return e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(q.name))
+}
+
 // hopeless reports whether the upstreams cannot be expected to renew an expired entry. One that is always overdue counts
 // as down, but still answers.
 func (e *entry) hopeless(age time.Duration, to *rule) bool {

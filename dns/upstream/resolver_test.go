@@ -27,7 +27,7 @@ func TestStale(t *testing.T) {
 		"it is closed":  {"www.", time.Hour, 2 * time.Hour, nil, "198.51.100.1 ttl 30 stale in 0s", "198.51.100.1 ttl 30 stale in 0s"},
 		"it is silent":  {"www.", time.Hour, 2 * time.Hour, silent, "198.51.100.1 ttl 30 stale in 1.8s", "198.51.100.1 ttl 30 stale in 0s"},
 		"it fails":      {"www.", time.Hour, 2 * time.Hour, says(ms, "SERVFAIL"), "198.51.100.1 ttl 30 stale in 1ms", "198.51.100.1 ttl 30 stale in 0s"},
-		"it is slow":    {"www.", time.Hour, 2 * time.Hour, says(1900*ms, "10.1.1.1"), "198.51.100.1 ttl 30 stale in 1.8s", "10.1.1.1 ttl 99 in 0s"},
+		"it is slow":    {"www.", time.Hour, 2 * time.Hour, says(1900*ms, "10.1.1.1"), "198.51.100.1 ttl 30 stale in 1.8s", "10.1.1.1 ttl 98 in 0s"},
 		"a denial":      {"db.", time.Hour, 2 * time.Hour, nil, "NXDOMAIN ttl 30 stale in 0s", "NXDOMAIN ttl 30 stale in 0s"},
 		"too old":       {"www.", 3 * time.Hour, 2 * time.Hour, nil, refused, refused},
 		"it is not set": {"www.", 100 * time.Second, 0, nil, refused, refused},
@@ -77,14 +77,14 @@ func TestRefresh(t *testing.T) {
 		s.want("db.", "10.1.1.1 ttl 9 in 0s")
 		s.want("db.", "10.1.1.1 ttl 9 in 0s")
 		time.Sleep(20 * time.Second)
-		s.want("db.", "10.1.1.1 ttl 80 in 0s")
+		s.want("db.", "10.1.1.1 ttl 79 in 0s")
 		s.wantQueries("1 db.")
 
 		s.set(1, nil) // the second upstream's denial must not cut the answer's life short
 		time.Sleep(75 * time.Second)
-		s.want("db.", "10.1.1.1 ttl 5 in 0s")
-		time.Sleep(time.Second)
 		s.want("db.", "10.1.1.1 ttl 4 in 0s")
+		time.Sleep(time.Second)
+		s.want("db.", "10.1.1.1 ttl 3 in 0s")
 		s.wantQueries("2 db.")
 	})
 }

@@ -47,10 +47,10 @@ func TestFile(t *testing.T) {
 		for _, c := range []struct{ text, want string }{
 			{"nameserver 192.0.2.99\n", "recursor " + cfg.File + ": has no address but this server's own in 0s"},
 			{"# DHCP\nsearch lan\nnameserver 192.0.2.99\nnameserver junk\nnameserver 192.0.2.1\n", "10.0.0.1 ttl 100 in 0s"},
-			{"nameserver 192.0.2.1\noptions edns0\n", "10.0.0.1 ttl 99 in 0s"}, // the same servers keep the cache
+			{"nameserver 192.0.2.1\noptions edns0\n", "10.0.0.1 ttl 98 in 0s"}, // the same servers keep the cache
 			{"nameserver 192.0.2.2\nnameserver 192.0.2.3", "10.0.0.2 ttl 100 in 0s"},
-			{"", "10.0.0.2 ttl 99 in 0s"},
-			{"nameserver 192.0.2.99\n", "10.0.0.2 ttl 98 in 0s"},
+			{"", "10.0.0.2 ttl 98 in 0s"},
+			{"nameserver 192.0.2.99\n", "10.0.0.2 ttl 97 in 0s"},
 			{"nameserver 192.0.2.4\nnameserver 192.0.2.3:53\n", "10.0.0.3 ttl 30 in 0s"},
 		} {
 			if err := os.WriteFile(cfg.File, []byte(c.text), 0o600); err != nil {
@@ -89,10 +89,10 @@ func TestHostName(t *testing.T) {
 		s.want("www.", "10.0.0.1 ttl 100 in 0s")
 		point("192.0.2.1", "192.0.2.2")
 		time.Sleep(hostInterval)
-		s.want("www.", "10.0.0.1 ttl 70 in 0s")
+		s.want("www.", "10.0.0.1 ttl 69 in 0s")
 		point()
 		time.Sleep(hostInterval)
-		s.want("www.", "10.0.0.1 ttl 40 in 0s")
+		s.want("www.", "10.0.0.1 ttl 39 in 0s")
 		point("192.0.2.2")
 		s.Reload(cfg)
 		s.want("www.", "10.0.0.2 ttl 100 in 0s")

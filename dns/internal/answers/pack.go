@@ -158,6 +158,9 @@ func (p *packer) packDraw(resp *Response, records []dns.RR, from resolve.Draw, g
 		if !p.addRecord(resp, c, records[i]) {
 			return false
 		}
+		if len(c.at) == 1 { // the others have about the size of the first
+			resp.data = slices.Grow(resp.data, (len(records)-1)*int(resp.maxRecord))
+		}
 	}
 	resp.keep, resp.anew = uint32(c.Keep), from.Anew
 	c.at = append(c.at, uint32(len(resp.data)))

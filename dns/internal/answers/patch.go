@@ -16,6 +16,10 @@ type patchInfo struct {
 	Service string         // empty if the response cannot be patched
 	order   []ringPosition // one per selectable record
 	Sample  []state.RowRef // a few of the instances
+
+	// Generation and Version are those of the snapshot that the records are from.
+	Generation state.Generation
+	Version    uint64
 }
 
 // ringPosition is the sort key of a selectable record; see [balance.NewPlan].
@@ -37,14 +41,16 @@ func (resp *Response) Merge(part *Response, changed map[uint64]bool, witness uin
 	}
 	if len(resp.Patch.order) == 0 && len(part.Patch.order) == 0 { // no instance has a record of this type
 		same := *resp
-		same.Validity = part.Validity
+		same.takeDate(part)
 		return &same
 	}
 	if len(resp.Patch.order) == 0 || len(part.Patch.order) == 0 {
 		return nil
 	}
 	next := *resp
-	next.Validity, next.selection, next.maxRecord = part.Validity, nil, 0
+	next.takeDate(part)
+	next.selection = nil
+	next.maxRecord = 0
 	next.data = append(make([]byte, 0, len(resp.data)+len(part.data)-int(part.text)), resp.data[:resp.text]...)
 	next.Patch.order = make([]ringPosition, 0, len(resp.Patch.order)+len(part.Patch.order))
 	c := &selection{at: make([]uint32, 0, cap(next.Patch.order)+1), smallest: math.MaxInt}
@@ -95,6 +101,13 @@ func (resp *Response) Merge(part *Response, changed map[uint64]bool, witness uin
 	}
 	next.ComputeSize()
 	return &next
+}
+
+// takeDate makes a response as recent as the part that it is merged with.
+func (resp *Response) takeDate(part *Response) {
+	resp.Validity = part.Validity
+	resp.Patch.Generation = part.Patch.Generation
+	resp.Patch.Version = part.Patch.Version
 }
 
 // recordAt returns selectable record i of a response without glue.

@@ -31,11 +31,13 @@ type Response struct {
 	signed              bool   // it has signatures
 	Unsigned            bool   // the client wants signatures, and no server is in reach
 	selection           *selection
-	Choice              *Choice // if set, each reply is one of these responses
-	Cell                int     // metrics cell
-	OldCopy             string  // the datacenter whose age the first extended error gives, if any
-	Instances           int     // as in resolve.Answer
+	Choice              *balance.Lottery // if set, each reply is the response for a winner; data has just the question
+	Cell                int              // metrics cell
+	OldCopy             string           // the datacenter whose age the first extended error gives, if any
+	Instances           int              // as in resolve.Answer
 	Patch               patchInfo
+	PerReply            bool // it is Slow because no two replies are alike, and not for lack of a recursor's reply
+	Inventable          bool // as in resolve.Dependencies
 
 	resolve.Validity
 	Reason resolve.Reason
@@ -57,14 +59,31 @@ func (resp *Response) Positive() bool {
 
 // Slow returns a response that only says that the slow path answers the question.
 func Slow(q *Query) *Response {
-	data := append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.NameLen+2), q.WireKey()...)
-	return &Response{data: data, name: uint8(q.NameLen), Slow: true}
+	resp := questionOnly(q)
+	resp.Slow = true
+	return resp
 }
 
-// Choice holds the responses of which each reply draws one.
-type Choice struct {
-	Plan      balance.Plan
-	Responses []*Response // in the plan's order
+// ChoiceAmong returns a response that only says how each reply selects one of several answers.
+func ChoiceAmong(q *Query, lottery *balance.Lottery) *Response {
+	resp := questionOnly(q)
+	resp.Choice = lottery
+	return resp
+}
+
+func questionOnly(q *Query) *Response {
+	data := append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.NameLen+2), q.WireKey()...)
+	return &Response{data: data, name: uint8(q.NameLen)}
+}
+
+// LeavesNoRoom reports whether the selectable records certainly overflow a reply of this size. The reply then has no
+// additional section.
+func (resp *Response) LeavesNoRoom(size int) bool {
+	smallest := int(resp.maxRecord)
+	if resp.selection != nil {
+		smallest = resp.selection.smallest
+	}
+	return resp.keep > 0 && int(resp.fixed)+int(resp.keep)*smallest > size
 }
 
 // SlotBytes is the overhead of a cached response: the struct and two table slots.
@@ -79,10 +98,7 @@ func (resp *Response) ComputeSize() {
 		resp.Size += resp.selection.bytes()
 	}
 	if resp.Choice != nil {
-		for _, one := range resp.Choice.Responses {
-			one.ComputeSize()
-			resp.Size += one.Size
-		}
+		resp.Size += resp.Choice.Bytes()
 	}
 }
 
