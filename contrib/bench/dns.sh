@@ -2,7 +2,7 @@
 # Measures the cost of muster's DNS, compared with a bare echo, Knot DNS, NSD and Unbound.
 #
 #   contrib/bench/dns.sh [-quick] [-workloads a1k,srv] [-json FILE] [-help for more]
-#   contrib/bench/dns.sh -client [-rows a,a100] [-states calm,no-servers] [-period 150ms] [-rounds 1] [-json FILE]
+#   contrib/bench/dns.sh -client [-rows a,a100] [-states calm,no-servers] [-edges none] [-period 150ms] [-rounds 1] [-json FILE]
 #
 # Prints a table of server CPU time per query (user and system, all
 # threads) and queries per second, with ratios to the echo, for each workload:
@@ -37,16 +37,27 @@
 # dns/matrix_cells.go lists the rows. The states are:
 #
 #   calm, no-servers      with its server, and after that has died
+#   release               calm, with the last release
 #   knot                  Knot DNS with the same addresses. For a100 it sends only TC
 #   consul, consul-cache  a Consul client with its servers' time, without and with use_cache
 #   enrolled, token       a cluster from muster init, without and with a DNS token that hides a node; no dc2
 #   signed                DNSSEC is on, and the queries have DO
 #   brake, slow-start     two thirds of the instances have failed, or have just recovered
 #   announced             no server, and another client announces a failure
+#   two-servers           calm, with two name servers
 #   no-majority           at one of two servers, after the other has died
 #   restart               the client has restarted and has not reached a server; after 5 s its copy is stale
 #   churn                 100 health changes a second in the services that are asked for
 #
+# After the matrix come the trials of -edges, each for this tree and for the last release:
+#
+#   flood     other names, while an expensive one overflows the slow path
+#   change    the first query after one of 100 instances has changed
+#   flapping  10,000 services without servers, while an instance of another fails and recovers every second
+#   lone      one query at a time, and 1,000 a second, beside Knot DNS
+#   memory    invented names that a template answers. It takes five minutes for each program
+#
+# RELEASE names the program of the last release. Without it, that is built from the history.
 # Consul is $CONSUL, or comes from PATH or conda-forge. CONSUL=none leaves it out.
 #
 # SERVER_CPU and LOAD_CPU (default 0 and 1) choose the CPUs. MUSTER names a
@@ -59,7 +70,8 @@ build ./contrib/bench/load ./contrib/bench/dns
 gcc -O2 -pthread -o "$tmp/build/echo" contrib/bench/echo/*.c -lssl -lcrypto
 
 if [[ " $* " == *' -client '* ]]; then
-  set -- -net "$(random_net)" "$@"
+  release=${RELEASE:-$(program_of_release "$last_release")}
+  set -- -net "$(random_net)" -release "$release" "$@"
   if [ "${CONSUL:-}" != none ]; then
     consul=${CONSUL:-$(conda_program consul)} || skip 'Consul, which cannot be installed'
     set -- -consul "$consul" "$@"

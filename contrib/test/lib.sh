@@ -137,6 +137,22 @@ conda_program() {
 # build PACKAGE...: builds Go programs into $tmp/build. The flags are those of a release, so that all builds share cached objects.
 build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 
+# The commit of the last release.
+# shellcheck disable=SC2034 # for the scripts that source this file
+last_release=c9809584
+
+# program_of_release COMMIT: prints the path of a release's program. It builds that from the history, once for each $BUILD_DIR.
+program_of_release() {
+  local programs=${BUILD_DIR:-$tmp/build}/releases tree=$tmp/build/tree-$1
+  if [ ! -x "$programs/$1" ]; then
+    mkdir -p "$programs" "$tree"
+    git -C "$repo" archive "$1" | tar -C "$tree" -x || return
+    CGO_ENABLED=0 go build -C "$tree" -trimpath -o "$programs/$1.$$" ./cmd/muster || return
+    mv "$programs/$1.$$" "$programs/$1"
+  fi
+  echo "$programs/$1"
+}
+
 # --- Processes
 
 # random_net prints the first three octets of a loopback network, so that concurrent runs do not collide.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,6 +64,12 @@ func (e *estate) add(name string, args ...string) *fleet.Agent {
 	program, settings := e.m.muster, object{"dns_records": []string{"www A 192.0.2.1"}}
 	if e.consul {
 		program, settings = e.m.consul, object{"performance": object{"raft_multiplier": 1}}
+	}
+	if e.released {
+		program = e.m.release
+	}
+	if !e.consul {
+		settings["dns_config"] = object{"hosts_file": e.m.hostsFile}
 	}
 	if e.enrolled {
 		args = []string{"-config-dir", e.dir(name, "conf")}
@@ -193,6 +200,54 @@ func (e *estate) register(ctx context.Context, at *fleet.Agent, s service, n int
 	return nil
 }
 
+// listedHost is the name in the agents' hosts file.
+const listedHost = "printer.lan"
+
+// hostServices are the services whose instances have host names. %d stands for the number of an instance.
+var hostServices = []struct {
+	name, host string
+	size       int
+}{
+	{"hosts40", "h%d." + outsideDomain, 40},
+	{"hosts100", "h%d." + outsideDomain, 100},
+	{"hosts600", "h%d." + outsideDomain, 600},
+	{"aliases", "h%d.alias." + outsideDomain, 6},
+	{"fleeting", "h%d.fleeting." + outsideDomain, 1},
+	{"listed", listedHost, 1},
+}
+
+// registerHosts registers hostServices on the node cloud.
+func (e *estate) registerHosts(ctx context.Context) error {
+	var instances []object
+	for _, s := range hostServices {
+		for i := range s.size {
+			host := strings.Replace(s.host, "%d", strconv.Itoa(i), 1)
+			instances = append(instances, object{"ID": fmt.Sprint(s.name, "-", i), "Service": s.name, "Address": host, "Port": 80})
+		}
+	}
+	return e.registerAll(ctx, "cloud", instances)
+}
+
+// registerAll registers instances on a node that exists.
+func (e *estate) registerAll(ctx context.Context, node string, instances []object) error {
+	const perTransaction = 64
+	for some := range slices.Chunk(instances, perTransaction) {
+		var operations []object
+		for _, instance := range some {
+			operations = append(operations, object{"Service": object{"Verb": "set", "Node": node, "Service": instance}})
+		}
+		if err := e.call(ctx, e.server, "PUT /v1/txn", operations, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wildcard returns a template that answers every name with a prefix from one service.
+func wildcard(prefix, service string) string {
+	return fmt.Sprintf(`{"Name": %q, "Template": {"Type": "name_prefix_match"}, "Service": {"Service": %q}}`, prefix, service)
+}
+
 // fill creates what the rows ask for.
 func (e *estate) fill(ctx context.Context) error {
 	errs := []error{e.call(ctx, e.server, "PUT /v1/catalog/register", json.RawMessage(
@@ -205,7 +260,12 @@ func (e *estate) fill(ctx context.Context) error {
 			errs = append(errs, e.register(ctx, e.far, s, s.size, "passing"))
 		}
 	}
+	if !e.consul {
+		errs = append(errs, e.registerHosts(ctx))
+	}
 	for _, query := range []string{
+		wildcard("to-web", web.name),
+		wildcard("to-big", big.name),
 		`{"Name": "near-agent", "Service": {"Service": "web", "Near": "_agent"}}`,
 		`{"Name": "near-ip", "Service": {"Service": "web", "Near": "_ip"}}`,
 		`{"Template": {"Type": "name_prefix_match"}, "Service": {"Service": "${name.full}", "Failover": {"NearestN": 1}}}`,

@@ -113,6 +113,8 @@ func parse(args []string) (o options, closeJSON func() error, err error) {
 	flags.BoolVar(&o.client, "client", false, "measure each kind of name at a client agent, in each state")
 	rowList := flags.String("rows", "", "with -client: the kinds of names (default all)")
 	stateList := flags.String("states", "", "with -client: the states and peers (default all)")
+	trialList := flags.String("edges", "", "with -client: the trials after the matrix (default all, or none)")
+	flags.StringVar(&o.release, "release", "", "with -client: the program of the last release")
 	flags.StringVar(&o.consul, "consul", "", "with -client: the Consul program")
 	flags.StringVar(&o.net, "net", "127.0.53", "with -client: first three octets of the agents' addresses")
 	path := flags.String("json", "", "file for one JSON line per measurement")
@@ -140,6 +142,9 @@ func parse(args []string) (o options, closeJSON func() error, err error) {
 		return o, nil, err
 	}
 	if o.states, err = choose(states, *stateList, func(s state) string { return s.name }); err != nil {
+		return o, nil, err
+	}
+	if o.trials, err = choose(edges, *trialList, func(e edge) string { return e.name }); err != nil {
 		return o, nil, err
 	}
 	if *path == "" {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -23,16 +24,21 @@ import (
 
 // matrixOptions say what -client measures.
 type matrixOptions struct {
-	rows   []row
-	states []state
-	consul string // path of the binary; empty leaves its states out
-	net    string // first three octets of the agents' addresses
+	rows    []row
+	states  []state
+	trials  []edge
+	release string // path of the last release's binary; empty leaves it out
+	consul  string // path of the binary; empty leaves its states out
+	net     string // first three octets of the agents' addresses
 }
 
-// choose returns the entries that a comma-separated list names. An empty list names all.
+// choose returns the entries that a comma-separated list names. An empty list names all, and "none" names none.
 func choose[T any](all []T, list string, name func(T) string) (chosen []T, err error) {
 	if list == "" {
 		return all, nil
+	}
+	if list == "none" {
+		return nil, nil
 	}
 	var known []string
 	for _, entry := range all {
@@ -78,9 +84,10 @@ type target struct {
 // matrix is a run with -client.
 type matrix struct {
 	options
-	calm  *estate // stays up, so that each column is compared with a plain query of the same moment
-	hosts int     // addresses in use
-	cells map[[2]string]cell
+	calm      *estate // stays up, so that each column is compared with a plain query of the same moment
+	hosts     int     // addresses in use
+	hostsFile string
+	cells     map[[2]string]cell
 }
 
 // runMatrix measures and prints the matrix. It goes on after a failed cell, and returns all errors at the end.
@@ -90,6 +97,9 @@ func runMatrix(ctx context.Context, o options) (err error) {
 	}
 	defer o.upstream.stop()
 	m := &matrix{options: o, cells: map[[2]string]cell{}}
+	if m.hostsFile, err = write(o.dir, "hosts", []string{"192.0.2.7 " + listedHost}); err != nil {
+		return err
+	}
 	m.calm = m.newEstate(state{name: "plain"})
 	defer func() { err = errors.Join(err, m.calm.stop()) }()
 	if err := m.calm.start(ctx); err != nil {
@@ -97,14 +107,26 @@ func runMatrix(ctx context.Context, o options) (err error) {
 	}
 	var failures []error
 	for _, s := range o.states {
-		if ctx.Err() != nil || s.consul && o.consul == "" {
+		if ctx.Err() != nil || !m.hasProgram(s) {
 			continue
 		}
 		if err := m.measureState(ctx, s); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
 		}
 	}
-	return errors.Join(append(failures, m.print())...)
+	failures = append(failures, m.print(), m.runEdges(ctx))
+	return errors.Join(failures...)
+}
+
+// hasProgram reports whether the program of a state was given.
+func (m *matrix) hasProgram(s state) bool {
+	switch {
+	case s.consul:
+		return m.consul != ""
+	case s.released:
+		return m.release != ""
+	}
+	return true
 }
 
 func (m *matrix) measureState(ctx context.Context, s state) (err error) {
@@ -161,19 +183,40 @@ func (m *matrix) measureCell(ctx context.Context, t target, r row, rounds int) (
 	if err := t.await(soon, r.question, r.fits); err != nil {
 		return cell{}, err
 	}
-	// dnsperf rewinds its file at the end, which would slow it down with a single line.
-	file, err := write(m.dir, "queries", slices.Repeat([]string{r.question}, 1000))
-	if err != nil {
-		return cell{}, err
-	}
+
 	all := make([]cell, rounds)
 	for i := range all {
+		file, err := write(m.dir, "queries", r.lines())
+		if err != nil {
+			return cell{}, err
+		}
 		if all[i], err = t.measure(ctx, r, file, m.period); err != nil {
 			return cell{}, err
 		}
 	}
 	slices.SortFunc(all, func(a, b cell) int { return cmp.Compare(a.CPU, b.CPU) })
 	return all[rounds/2], nil
+}
+
+// lines returns the row's queries for dnsperf. That rewinds its file at the end, which would slow it down with a single
+// line.
+func (r row) lines() []string {
+	if !r.invented {
+		return slices.Repeat([]string{r.question}, 1000)
+	}
+	return inventNames(r.question, 200_000)
+}
+
+// inventNames returns n questions that nobody has asked yet. They differ from the given one at the end of its first label.
+func inventNames(question string, n int) []string {
+	label, rest, _ := strings.Cut(question, ".")
+	run := rand.Uint32()
+
+	lines := make([]string, n)
+	for i := range lines {
+		lines[i] = fmt.Sprintf("%s-%x-%d.%s", label, run, i, rest)
+	}
+	return lines
 }
 
 func (r row) rcode() string { return cmp.Or(r.empty, "NOERROR") }
@@ -203,6 +246,10 @@ func (t target) measure(ctx context.Context, r row, file string, period time.Dur
 	} else if r.edns {
 		flags = append(flags, "-e")
 	}
+	if r.tcp {
+		flags = append(flags, "-m", "tcp")
+	}
+
 	var errs [5]error
 	var slow [2]float64
 	var cpu [2]time.Duration
@@ -233,24 +280,36 @@ func (t target) cpu() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-var slowSeries = regexp.MustCompile(`(?m)^muster_dns_queries_total\{.*path="slow".*\} (\S+)$`)
+func (t target) slowQueries(ctx context.Context) (float64, error) {
+	return t.sumOf(ctx, `muster_dns_queries_total\{.*path="slow".*\}`)
+}
 
-func (t target) slowQueries(ctx context.Context) (sum float64, err error) {
+// sumOf adds up the series that match a regular expression. It is 0 for a peer.
+func (t target) sumOf(ctx context.Context, pattern string) (sum float64, err error) {
 	if t.metrics == nil {
 		return 0, nil
 	}
 	page, err := t.metrics(ctx)
-	for _, series := range slowSeries.FindAllStringSubmatch(string(page), -1) {
-		n, err := strconv.ParseFloat(series[1], 64)
+	if err != nil {
+		return 0, err
+	}
+
+	series := regexp.MustCompile(`(?m)^` + pattern + ` (\S+)$`)
+	for _, match := range series.FindAllStringSubmatch(string(page), -1) {
+		n, err := strconv.ParseFloat(match[1], 64)
 		if err != nil {
 			return 0, err
 		}
 		sum += n
 	}
-	return sum, err
+	return sum, nil
 }
 
 func (m *matrix) print() error {
+	if len(m.cells) == 0 {
+		return nil
+	}
+
 	fmt.Println("\nCPU time per query, as a multiple of a plain query (and the share on the slow path, from 1%):")
 	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	for _, s := range m.states {

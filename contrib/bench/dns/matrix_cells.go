@@ -8,10 +8,13 @@ import (
 )
 
 // row is a kind of name. The service web has 6 instances and big has 100, in both datacenters. Only dc2 has remote.
+// See hostServices for the instances with host names.
 type row struct {
 	name, question string
-	edns           bool   // otherwise it is asked as glibc does
-	far            bool   // it needs dc2
+	edns           bool // otherwise it is asked as glibc does
+	far            bool // it needs dc2
+	tcp            bool
+	invented       bool   // each query has a new ending of the first label
 	empty          string // the code of a reply without records
 }
 
@@ -25,6 +28,20 @@ var rows = []row{
 	{name: "failover", question: "remote.query.consul A", far: true},
 	{name: "hostname", question: "hosted.service.consul A"},
 	{name: "hostname-srv", question: "_hosted._tcp.service.consul SRV", edns: true},
+	{name: "hosts40", question: "hosts40.service.consul A"},
+	{name: "hosts100", question: "hosts100.service.consul A"},
+	{name: "hosts600", question: "hosts600.service.consul A"},
+	{name: "hosts40-srv", question: "hosts40.service.consul SRV", edns: true},
+	{name: "hosts100-srv", question: "hosts100.service.consul SRV", edns: true},
+	{name: "hosts100-tcp", question: "hosts100.service.consul SRV", edns: true, tcp: true},
+	{name: "hosts600-tcp", question: "hosts600.service.consul SRV", edns: true, tcp: true},
+	{name: "aliases-srv", question: "aliases.service.consul SRV", edns: true},
+	{name: "ttl0", question: "fleeting.service.consul A"},
+	{name: "in-hosts-file", question: "listed.service.consul A"},
+	{name: "srv100", question: "big.service.consul SRV", edns: true},
+	{name: "srv100-tcp", question: "big.service.consul SRV", edns: true, tcp: true},
+	{name: "new6", question: "to-web.query.consul A", invented: true},
+	{name: "new100", question: "to-big.query.consul A", invented: true},
 	{name: "srv", question: "_web._tcp.service.consul SRV", edns: true},
 	{name: "https", question: "web.service.consul HTTPS", edns: true},
 	{name: "tags", question: "v1.blue.web.service.consul A"},
@@ -45,12 +62,14 @@ var rows = []row{
 	{name: "nodata", question: "web.service.consul AAAA", empty: "NOERROR"},
 	{name: "unknown", question: "none.service.consul A", empty: "NXDOMAIN"},
 	{name: "outside", question: "www." + outsideDomain + " A"},
+	{name: "hosts-file", question: listedHost + " A"},
 }
 
 // state is a column of the matrix. Each gets a new estate.
 type state struct {
 	name     string
 	consul   bool
+	released bool     // it runs the last release
 	enrolled bool     // by muster init; it has no dc2
 	pair     bool     // dc1 has two servers
 	signed   bool     // queries have DO
@@ -65,6 +84,7 @@ var consulRows = []string{"a", "a100", "dc2", "dc2-100", "template", "failover",
 
 var states = []state{
 	{name: "calm"},
+	{name: "release", released: true},
 	{name: "no-servers", enter: (*estate).loseServer},
 	{name: "knot", rows: []string{"a", "a100"}},
 	{name: "consul", consul: true, rows: consulRows},
@@ -75,6 +95,7 @@ var states = []state{
 	{name: "brake", guard: object{"BrakePercent": 50, "BrakeWindow": "1m"}, enter: (*estate).brake},
 	{name: "slow-start", guard: object{"SlowStart": "10m"}, enter: (*estate).startSlowly},
 	{name: "announced", enter: (*estate).announceFailures},
+	{name: "two-servers", pair: true, rows: []string{"ns", "soa"}},
 	{name: "no-majority", pair: true, enter: (*estate).loseMajority},
 	{name: "restart", enter: (*estate).restartAlone},
 	{name: "churn", enter: (*estate).churn},

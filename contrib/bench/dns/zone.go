@@ -60,7 +60,10 @@ func knotConf(dir, domain, zone string, port int) []string {
 
 // outsideZone returns the zone of the upstream.
 func outsideZone() []string {
-	return []string{"$ORIGIN " + outsideDomain + ".", "$TTL 3600", "@ SOA ns hostmaster 1 3600 600 86400 600", "@ NS ns", "ns A 127.0.0.1", "* A 192.0.2.1"}
+	return []string{
+		"$ORIGIN " + outsideDomain + ".", "$TTL 3600", "@ SOA ns hostmaster 1 3600 600 86400 600", "@ NS ns", "ns A 127.0.0.1",
+		"* A 192.0.2.1", "*.alias CNAME db", "*.fleeting 0 A 192.0.2.1",
+	}
 }
 
 // unboundConf returns a configuration for Unbound with one thread and without validation. It forwards all names.

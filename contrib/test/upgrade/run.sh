@@ -18,22 +18,17 @@ setup ''
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
 
-from=(c9809584 ${UPGRADE_FULL:+d89b4530})
-programs=${BUILD_DIR:-$tmp/build}/releases
+from=("$last_release" ${UPGRADE_FULL:+d89b4530})
 for release in "${from[@]}"; do
-  [ ! -x "$programs/$release" ] || continue
   step "build $release"
-  mkdir -p "$programs" "$tmp/build/tree-$release"
-  git archive "$release" | tar -C "$tmp/build/tree-$release" -x
-  CGO_ENABLED=0 go build -C "$tmp/build/tree-$release" -trimpath -o "$programs/$release.$$" ./cmd/muster
-  mv "$programs/$release.$$" "$programs/$release"
+  program_of_release "$release"
 done
 isolate --net || true # without namespaces, the random network keeps runs apart
 
 for release in "${from[@]}"; do
   for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters kept_level}}; do
     step "$scenario, from $release"
-    new_hosts "$programs/$release"
+    new_hosts "$(program_of_release "$release")"
     "$scenario"
     remove_hosts
   done
