@@ -115,9 +115,6 @@ func classifyOutcome(err error) error {
 	return command.ErrOutcomeUnknown
 }
 
-// commitIndex returns raft's commit index, limited to what is on the local disk.
-func (r *Replica) commitIndex(node *raft.Raft) uint64 { return r.store.ClampCommit(node.CommitIndex()) }
-
 // hasFollowers reports whether this replica is the leader and is replicating. It is false while raft stores another
 // leader's entries, because raft steps down before that.
 func (r *Replica) hasFollowers() bool {
@@ -154,29 +151,11 @@ func (r *Replica) checkHealthy() error {
 	return nil
 }
 
-// beginCall registers a call to raft. The caller must call done once raft has answered.
-func (r *Replica) beginCall() (node *raft.Raft, done func(), err error) {
-	r.calls.Lock()
-	defer r.calls.Unlock()
-	if err := r.checkHealthy(); err != nil {
-		return nil, nil, err
-	}
-	node = r.raft.Load()
-	switch {
-	case r.closing:
-		return nil, nil, errClosing
-	case node == nil:
-		return nil, nil, errNotStarted
-	}
-	r.inflight.Add(1)
-	return node, r.inflight.Done, nil
-}
-
 // call runs ask and waits until it returns, ctx ends, raft stops or the disk stalls, which can last forever. It needs a
 // goroutine because raft's futures take no context.
 func (r *Replica) call(ctx context.Context, ask func(*raft.Raft) error) error {
 	stalled := r.watchdog.StallSignal()
-	node, done, err := r.beginCall()
+	node, done, err := r.raft.beginCall(r.checkHealthy)
 	if err != nil {
 		return err
 	}
@@ -203,4 +182,18 @@ func (r *Replica) call(ctx context.Context, ask func(*raft.Raft) error) error {
 			return errUnanswered
 		}
 	}
+}
+
+// write is like call, for calls that append to the log. It waits for a leadership transfer to end.
+func (r *Replica) write(ctx context.Context, ask func(*raft.Raft) error) error {
+	if err := r.transfers.gate.wait(ctx); err != nil {
+		return fmt.Errorf("%w: %w", raft.ErrLeadershipTransferInProgress, err)
+	}
+	return r.call(ctx, func(node *raft.Raft) error {
+		if !r.transfers.gate.enter() { // closed since the wait above
+			return raft.ErrLeadershipTransferInProgress
+		}
+		defer r.transfers.gate.leave()
+		return ask(node)
+	})
 }

@@ -15,13 +15,16 @@ import (
 
 // Ready reports whether the state holds everything that was committed when this replica first became leader or first
 // heard from one. Only [Diverged] makes it false again.
-func (r *Replica) Ready() bool { return r.ready.Load() && r.Diverged() == nil }
+func (r *Replica) Ready() bool { return r.progress.isReady() && r.Diverged() == nil }
 
 // Loaded reports whether the state is one that the cluster once had: the replica is ready, or it replayed its committed
 // entries at startup. Any other state must not be served.
-func (r *Replica) Loaded() bool { return r.ready.Load() || r.replayed.Load() }
+func (r *Replica) Loaded() bool { return r.progress.isLoaded() }
 
 var errNotLoaded = errors.New("the catalog is still being loaded, try again")
+
+// AppliedThrough returns a committed index up to which the state holds all entries. The state may hold more.
+func (r *Replica) AppliedThrough() uint64 { return r.progress.appliedThrough() }
 
 // ObserveAppendEntries records the commit index in a leader's request before raft handles it.
 func (r transportHost) ObserveAppendEntries(req *raft.AppendEntriesRequest) {
@@ -29,37 +32,10 @@ func (r transportHost) ObserveAppendEntries(req *raft.AppendEntriesRequest) {
 	if commit == 0 {
 		return
 	}
-	r.leaderCommit.Store(commit)
+
 	r.votes.leftBehind.Store(false)
 	r.votes.require(string(req.ID), logstore.Position{Index: commit, Term: req.Term})
-	if r.freshness.observeCommit(commit, r.AppliedThrough()) && r.ready.Load() {
-		return
-	}
-	r.readyIndex.CompareAndSwap(0, commit)
-	select {
-	case r.progress <- struct{}{}:
-	default:
-	}
-}
-
-// checkReady marks a follower as ready once it has applied the first commit index that it got from a leader. Its own
-// commit index is no measure, because that advances batch by batch while it catches up.
-func (r *Replica) checkReady(node *raft.Raft) {
-	goal := r.readyIndex.Load()
-	if goal == 0 || r.ready.Load() || max(r.commitIndex(node), node.AppliedIndex()) < goal {
-		return
-	}
-	target, err := r.lastFSMIndex(goal)
-	if err != nil {
-		r.log.Warn("cannot check whether this server has caught up", "index", goal, "error", err)
-		return
-	}
-	if r.state.Applied() >= target {
-		r.markAppliedThrough(goal)
-		r.freshness.advance(goal)
-		r.ready.Store(true)
-		r.log.Info("caught up with the leader's commit index", "index", goal)
-	}
+	r.progress.observeCommit(commit)
 }
 
 // freshnessTracker records when the state was last current, meaning that it held every entry committed at that time.
@@ -164,8 +140,7 @@ func (r *Replica) Age() time.Duration {
 	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return 0
 	}
-	r.freshness.advance(r.AppliedThrough())
-	return r.freshness.age()
+	return r.progress.age()
 }
 
 // currentAt returns the wall-clock time at which the state was last known to be current, or zero. A leader subtracts a
@@ -174,35 +149,14 @@ func (r *Replica) currentAt() time.Time {
 	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return time.Now().Round(0).Add(-r.cfg.HeartbeatTimeout)
 	}
-	r.freshness.advance(r.AppliedThrough())
-	return r.freshness.currentAt()
-}
-
-// AppliedThrough returns a committed index up to which the state holds all entries. The state may hold more.
-func (r *Replica) AppliedThrough() uint64 { return max(r.state.Applied(), r.appliedMark.Load()) }
-
-// resolveDelay is how long the state may lag behind the leader's commit index before resolvePendingCommit reads the
-// log.
-const resolveDelay = 20 * time.Millisecond
-
-// resolvePendingCommit marks the state as current if the only committed entries that it lacks are no-ops and barriers,
-// which raft never passes to the FSM.
-func (r *Replica) resolvePendingCommit(node *raft.Raft) {
-	commit, reportedAt := r.freshness.pending()
-	if commit == 0 || time.Since(reportedAt) < resolveDelay || max(r.commitIndex(node), node.AppliedIndex()) < commit {
-		return
-	}
-	if last, err := r.lastFSMIndex(commit); err == nil && r.state.Applied() >= last {
-		r.markAppliedThrough(commit)
-		r.freshness.advance(commit)
-	}
+	return r.progress.currentAt()
 }
 
 // clearLeaderTerm ends this replica's established leadership. Its state was current until its last contact with a
 // quorum.
 func (r *Replica) clearLeaderTerm(node *raft.Raft) {
 	if term := r.leaderTerm.Swap(0); term > 0 {
-		r.freshness.markCurrent(r.quorumContact(node, term))
+		r.progress.markCurrent(r.quorumContact(node, term))
 	}
 }
 

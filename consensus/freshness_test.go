@@ -61,14 +61,14 @@ func TestCheckReady(t *testing.T) {
 		{"to come", m.CommitIndex() + 1, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r.ready.Store(false)
-			r.readyIndex.Store(0)
+			r.progress.ready.Store(false)
+			r.progress.readyIndex.Store(0)
 			transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
 			transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // only the first commit index counts
 			if tc.goal == 0 {
-				r.readyIndex.Store(0)
+				r.progress.readyIndex.Store(0)
 			}
-			r.checkReady(m)
+			r.progress.checkReady(m)
 			if r.Ready() != tc.want {
 				t.Errorf("ready: %v", r.Ready())
 			}

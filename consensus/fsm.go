@@ -57,7 +57,7 @@ type liveHost struct{ *Replica }
 
 func (h liveHost) waitDurable(index uint64) error    { return h.store.WaitDurable(index) }
 func (h liveHost) committed(p logstore.Position)     { h.transport.NotifyCommit(p) }
-func (h liveHost) changed()                          { h.saveAncestry() }
+func (h liveHost) changed()                          { h.lineages.save(h.state.Snapshot().Ancestry()) }
 func (h liveHost) snapshotLoaded(index uint64) error { return h.onSnapshotInstalled(index) }
 
 func (h liveHost) checkSnapshot(index uint64) error {

@@ -52,9 +52,9 @@ func (r *Replica) monitor(node *raft.Raft) {
 				return
 			}
 			r.syncLeadership(node)
-		case <-r.progress:
-			r.checkReady(node)
-			r.resolvePendingCommit(node)
+		case <-r.progress.changed:
+			r.progress.checkReady(node)
+			r.progress.resolvePendingCommit(node)
 			continue
 		case <-r.leaderTimer.C:
 			r.leaderTimer.Reset(r.checkLeaderTimeout(node))
@@ -63,9 +63,9 @@ func (r *Replica) monitor(node *raft.Raft) {
 			r.leaderTimer.Reset(r.checkLeaderTimeout(node)) // the election rank may have changed
 			r.checkDiskSpeed(node)
 			r.clearLostIndex(node)
-			r.checkReady(node)
+			r.progress.checkReady(node)
 			r.syncLeadership(node)
-		case <-r.failed:
+		case <-r.Failed():
 			return
 		case <-r.stop:
 			return
@@ -101,7 +101,7 @@ func (r *Replica) establish(node *raft.Raft) bool {
 		r.leaderTerm.Store(0) // see onDiskStall
 		return false
 	}
-	r.ready.Store(true)
+	r.progress.markReady()
 	return true
 }
 
@@ -124,7 +124,7 @@ func (r *Replica) updateOwnAddress(node *raft.Raft) {
 // isEstablishedLeader reports whether this replica is the leader of the current term, has applied all earlier terms, is
 // not transferring leadership, and has a working disk.
 func (r *Replica) isEstablishedLeader(node *raft.Raft) bool {
-	return node.State() == raft.Leader && r.leaderTerm.Load() == node.CurrentTerm() && r.transfers.Load() == 0 &&
+	return node.State() == raft.Leader && r.leaderTerm.Load() == node.CurrentTerm() && !r.transfers.isElecting() &&
 		!r.watchdog.Stalled() && r.Err() == nil
 }
 

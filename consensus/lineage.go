@@ -1,9 +1,7 @@
 package consensus
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -13,66 +11,12 @@ import (
 	"muster/consensus/raftnet"
 )
 
-// keyAncestry holds the state's ancestry in the stable store. A server needs it before its state is loaded, because it
-// can be asked for its vote earlier.
-const keyAncestry = "muster/history"
-
-func loadAncestry(b *logstore.Backend) (*catalog.Ancestry, error) {
-	text, err := b.Value(keyAncestry)
-	if err != nil || text == "" {
-		return &catalog.Ancestry{}, err
-	}
-	h := &catalog.Ancestry{}
-	if err := json.Unmarshal([]byte(text), h); err != nil {
-		return nil, fmt.Errorf("history in the stable store: %w", err)
-	}
-	return h, nil
-}
-
 // Ancestry returns the last ancestry that this replica saved. After a restart, the state may not have reached it yet.
-func (r *Replica) Ancestry() catalog.Ancestry { return *r.ancestry.Load() }
-
-// saveAncestry saves the state's ancestry if it has changed. The FSM calls it after each change. Origins are compared
-// too: survivors of a recovery share a lineage, but each has its own origin until it installs the leader's snapshot.
-func (r *Replica) saveAncestry() {
-	now := r.state.Snapshot().Ancestry()
-	if was := r.ancestry.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage && slices.Equal(was.Origins, now.Origins) {
-		return
-	}
-	text, err := json.Marshal(now)
-	if err == nil {
-		err = r.store.SetValue("write history", keyAncestry, text)
-	}
-	if err != nil {
-		r.log.Error("cannot save the history", "error", err) // the store has already stopped or paused the replica
-		return
-	}
-	r.ancestry.Store(&now)
-}
+func (r *Replica) Ancestry() catalog.Ancestry { return r.lineages.saved() }
 
 // isVoter reports whether id is a voter in this server's raft configuration.
 func (r *Replica) isVoter(id string) bool {
 	return slices.ContainsFunc(r.Servers(), func(s Server) bool { return s.ID == id && s.Voter })
-}
-
-// recordConflict records a conflict with a peer, or clears it if conflict is nil. It logs each change.
-func (r *Replica) recordConflict(peer string, conflict *LineageConflict) {
-	r.conflictsMu.Lock()
-	was := r.conflicts[peer]
-	if conflict == nil {
-		delete(r.conflicts, peer)
-	} else {
-		r.conflicts[peer] = *conflict
-	}
-	n := len(r.conflicts)
-	r.conflictsMu.Unlock()
-	r.cfg.Metrics.LineageConflicts(n)
-	switch {
-	case conflict != nil && was.Reason != conflict.Reason:
-		r.log.Error("server has another history: no votes and no log entries are exchanged with it", "id", peer, "reason", conflict.Reason, "remedy", ConflictRemedy)
-	case conflict == nil && was.Reason != "":
-		r.log.Info("server has the same history as this one again", "id", peer)
-	}
 }
 
 // ConflictRemedy tells an operator how a server with another lineage can join the cluster.
@@ -80,11 +24,7 @@ const ConflictRemedy = "on the server whose data you can do without: save what y
 	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
 
 // LineageConflicts returns the peers that this server exchanges no raft RPCs with, and why.
-func (r *Replica) LineageConflicts() []LineageConflict {
-	r.conflictsMu.Lock()
-	defer r.conflictsMu.Unlock()
-	return slices.Collect(maps.Values(r.conflicts))
-}
+func (r *Replica) LineageConflicts() []LineageConflict { return r.lineages.allConflicts() }
 
 // handshaker is the replica's policy for new raft connections.
 type handshaker struct{ *Replica }
@@ -96,7 +36,7 @@ func (h handshaker) Local() raftnet.Handshake { return h.handshake() }
 func (h handshaker) Verify(peer raftnet.Handshake) (raftnet.Handshake, error) {
 	own := h.handshake()
 	conflict := compareLineages(own, peer)
-	h.recordConflict(peer.ID, conflict)
+	h.lineages.recordConflict(peer.ID, conflict)
 	if conflict == nil {
 		return own, nil
 	}
@@ -149,10 +89,7 @@ func compareLineages(own, peer raftnet.Handshake) *LineageConflict {
 // have no committed entries, and the leader of a later lineage would overwrite them.
 func (r *Replica) handshake() raftnet.Handshake {
 	<-r.launched
-	c := raftnet.Handshake{ID: r.cfg.ID}
-	if h := r.ancestry.Load(); h != nil {
-		c.Ancestry = *h
-	}
+	c := raftnet.Handshake{ID: r.cfg.ID, Ancestry: r.lineages.saved()}
 	node := r.raft.Load()
 	if node == nil {
 		return c
@@ -164,7 +101,7 @@ func (r *Replica) handshake() raftnet.Handshake {
 
 // knownCommitIndex returns the highest index known to be committed. After a restart, the state can be ahead of raft.
 func (r *Replica) knownCommitIndex(node *raft.Raft) uint64 {
-	return max(r.commitIndex(node), r.state.Applied())
+	return max(r.progress.commitIndex(node), r.state.Applied())
 }
 
 // termAt returns the term of a log entry, or of the snapshot that covers it. It returns 0 if there is neither.

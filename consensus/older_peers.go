@@ -8,7 +8,7 @@ import (
 
 // supportsHandshake reports whether a peer understands the handshake with lineages.
 func (r *Replica) supportsHandshake(id string) bool {
-	return r.cfg.Level(id) > 0 || r.ancestry.Load().Level > 0
+	return r.cfg.Level(id) > 0 || r.lineages.saved().Level > 0
 }
 
 // Supported implements [raftnet.Handshaker].
@@ -16,7 +16,7 @@ func (h handshaker) Supported(id string) bool { return h.supportsHandshake(id) }
 
 // CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
 func (h handshaker) CheckLegacyPeer() error {
-	if h.ancestry.Load().Level == 0 {
+	if h.lineages.saved().Level == 0 {
 		return nil
 	}
 	return fmt.Errorf("the peer runs an older release that does not send its history")

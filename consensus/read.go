@@ -46,7 +46,7 @@ func (r *Replica) awaitApplied(ctx context.Context, index uint64) error {
 	if r.AppliedThrough() >= index {
 		return nil
 	}
-	target, err := r.lastFSMIndex(index)
+	target, err := r.progress.lastFSMIndex(index)
 	if err != nil {
 		return err
 	}
@@ -55,41 +55,14 @@ func (r *Replica) awaitApplied(ctx context.Context, index uint64) error {
 		case <-r.state.Reached(target):
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-r.failed:
-			return fmt.Errorf("%w: %w", errFailed, r.err)
+		case <-r.Failed():
+			return fmt.Errorf("%w: %w", errFailed, r.Err())
 		case <-r.halted:
 			return errUnanswered
 		}
 	}
-	r.markAppliedThrough(index)
+	r.progress.markAppliedThrough(index)
 	return nil
-}
-
-// markAppliedThrough records that the state holds all entries up to a committed index.
-func (r *Replica) markAppliedThrough(index uint64) {
-	for old := r.appliedMark.Load(); old < index && !r.appliedMark.CompareAndSwap(old, index); {
-		old = r.appliedMark.Load()
-	}
-}
-
-// lastFSMIndex returns the index of the last entry at or below a committed index that raft passes to the FSM. If all
-// such entries are applied, it returns the state's index.
-func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
-	applied := r.AppliedThrough()
-	for ; index > applied; index-- {
-		var l raft.Log
-		err := r.store.Backend().Log.GetLog(index, &l)
-		if errors.Is(err, raft.ErrLogNotFound) {
-			break // compacted, so the state already has it
-		}
-		if err != nil {
-			return 0, fmt.Errorf("read log entry %d: %w", index, err)
-		}
-		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
-			return index, nil
-		}
-	}
-	return r.state.Applied(), nil
 }
 
 // staleFreshness describes how old the result of a stale read can be.
@@ -115,7 +88,7 @@ func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint
 	}
 	index, err := r.confirmedCommitIndex(ctx, mode)
 	if err == nil {
-		index, err = r.lastFSMIndex(index)
+		index, err = r.progress.lastFSMIndex(index)
 	}
 	if err != nil {
 		return 0, catalog.Errorf(catalog.Unavailable, "%w", err)
@@ -131,9 +104,9 @@ func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consist
 		return 0, err
 	}
 	node := r.raft.Load()
-	index, term := r.commitIndex(node), r.leaderTerm.Load()
+	index, term := r.progress.commitIndex(node), r.leaderTerm.Load()
 	since := start
-	if mode == catalog.Default && r.leaseVoidTerm.Load() != term {
+	if mode == catalog.Default && !r.transfers.voidsLease(term) {
 		since = start.Add(-r.cfg.lease())
 	}
 	// Loop, because VerifyLeader also counts responses to messages sent before the call.
@@ -196,15 +169,15 @@ func (r *Replica) awaitLeadership(ctx context.Context) error {
 			return err
 		}
 		switch {
-		case node.State() != raft.Leader || r.transfers.Load() > 0:
+		case node.State() != raft.Leader || r.transfers.isElecting():
 			return r.notLeaderError()
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-r.failed:
-			return fmt.Errorf("%w: %w", errFailed, r.err)
+		case <-r.Failed():
+			return fmt.Errorf("%w: %w", errFailed, r.Err())
 		case <-r.halted:
 			return errUnanswered
 		}

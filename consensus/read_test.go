@@ -73,8 +73,8 @@ func TestReadSkipsNoopsAndBarriers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if r.appliedMark.Load() < commit {
-			t.Errorf("applied through %d of %d", r.appliedMark.Load(), commit)
+		if r.progress.appliedMark.Load() < commit {
+			t.Errorf("applied through %d of %d", r.progress.appliedMark.Load(), commit)
 		}
 		expectKeys(t, st, "k")
 	}

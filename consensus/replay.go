@@ -29,18 +29,17 @@ func (r *Replica) replayCommitted(machine *fsm) {
 	} else if !known.CurrentAt.IsZero() {
 		current = known.CurrentAt
 	}
-	r.freshness.start(current)
-	r.currentBeforeStart = current
-	r.saveAncestry()
+	r.progress.start(current)
+	r.lineages.save(r.state.Snapshot().Ancestry())
 	if machine.trackApplied(r.saveApplied, known.Index == 0 || err != nil) || last != nil {
-		r.replayed.Store(true)
+		r.progress.markReplayed()
 		r.log.Info("state loaded from disk", "index", r.state.Applied(), "age", r.Age().Round(time.Millisecond), "took", time.Since(start).Round(time.Millisecond))
 	}
 }
 
 // CurrentBeforeStart returns when the state was last known to be current before this process started, or zero. Call it
 // after Start.
-func (r *Replica) CurrentBeforeStart() time.Time { return r.currentBeforeStart }
+func (r *Replica) CurrentBeforeStart() time.Time { return r.progress.currentBeforeStart }
 
 // replayBatch is how many entries are applied together. Each batch copies what it changes once, so small batches are
 // several times slower.

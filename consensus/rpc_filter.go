@@ -85,7 +85,7 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	}
 	leader := string(leaderID)
 	conflict := &LineageConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entry.Index, commit)}
-	f.recordConflict(conflict.Peer, conflict)
+	f.lineages.recordConflict(conflict.Peer, conflict)
 	if f.isVoter(leader) {
 		f.Withdraw(Diverged, conflict)
 	} else { // a recovery removed the sender; make it reconnect and compare lineages again

@@ -43,7 +43,7 @@ func (r *Replica) snapshotLoop() {
 		case <-timer.C:
 			timer.Reset(every)
 		case <-r.store.Grown():
-		case <-r.failed:
+		case <-r.Failed():
 			return
 		case <-r.stop:
 			return

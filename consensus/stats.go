@@ -60,7 +60,7 @@ func (r *Replica) Term() uint64 {
 // CommitIndex returns the last index that this replica knows to be committed. It is 0 before Start.
 func (r *Replica) CommitIndex() uint64 {
 	if node := r.raft.Load(); node != nil {
-		return r.commitIndex(node)
+		return r.progress.commitIndex(node)
 	}
 	return 0
 }
@@ -72,14 +72,7 @@ func (r *Replica) Behind() uint64 {
 	if node == nil {
 		return 0
 	}
-	goal := max(r.leaderCommit.Load(), r.commitIndex(node))
-	if goal <= node.LastIndex() {
-		if seen, err := r.lastFSMIndex(goal); err == nil {
-			goal = seen
-		}
-	}
-	applied := r.state.Applied()
-	return max(goal, applied) - applied
+	return r.progress.behind(node)
 }
 
 // logRefused logs an inbound raft connection that was refused.
@@ -91,7 +84,7 @@ func (r *Replica) updateMetrics(node *raft.Raft) {
 	servers := node.GetConfiguration().Configuration().Servers
 	status := metrics.RaftStatus{
 		Term:    node.CurrentTerm(),
-		Commit:  r.commitIndex(node),
+		Commit:  r.progress.commitIndex(node),
 		Applied: node.AppliedIndex(),
 		Last:    node.LastIndex(),
 		Leader:  r.isEstablishedLeader(node),
@@ -127,7 +120,7 @@ func (r *Replica) ServersIndex() uint64 {
 		return 0
 	}
 	// An uncommitted configuration counts too.
-	for i := node.LastIndex(); i > r.commitIndex(node); i-- {
+	for i := node.LastIndex(); i > r.progress.commitIndex(node); i-- {
 		var l raft.Log
 		if err := r.store.Entry(i, &l); err != nil {
 			break // compacted

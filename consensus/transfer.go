@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/consensus/raftnet"
 )
 
 // TransferLeadership transfers leadership to the voter with the given ID, or to the first up-to-date voter if id is
@@ -30,10 +31,10 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	node, done, err := r.beginCall()
+	node, done, err := r.raft.beginCall(r.checkHealthy)
 	if err == nil {
 		defer done()
-		err = r.transfer(ctx, node, targets)
+		err = r.transfers.run(ctx, node, targets)
 	}
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "leadership not handed over: %w", err)
@@ -66,52 +67,83 @@ func (r *Replica) transferTargets(id string) ([]Server, error) {
 	return all, nil
 }
 
-// transfer has three steps, each bounded by about a heartbeat timeout: find an up-to-date target, drain writes, and
-// trigger the target's election. Writes continue during the first.
-func (r *Replica) transfer(ctx context.Context, node *raft.Raft, targets []Server) error {
+// transferrer hands leadership to another voter. Reads and writes ask it what a transfer forbids. It is safe for
+// concurrent use.
+type transferrer struct {
+	transport       *raftnet.Transport // nil before Start
+	heartbeat       time.Duration      // the heartbeat timeout
+	electionTimeout func() time.Duration
+	// changed is called after the result of isElecting may have changed.
+	changed func()
+
+	gate          writeGate     // every write passes it
+	elections     atomic.Int32  // transfers whose target has been told to start an election
+	leaseVoidTerm atomic.Uint64 // the last term in which one of those failed
+}
+
+// isElecting reports whether a target is running its election. This server must not act as the leader meanwhile.
+func (t *transferrer) isElecting() bool { return t.elections.Load() > 0 }
+
+// voidsLease reports whether reads must do without the lease in a term.
+//
+// The lease relies on followers that refuse their vote while they hear a leader. They make an exception for the target of
+// a transfer. If s1 asks s2 to take over and gives up waiting, s2 may still get the request later, win at once, and accept
+// a write. s1 would then answer without that write until its lease ends.
+func (t *transferrer) voidsLease(term uint64) bool { return t.leaseVoidTerm.Load() == term }
+
+// run has three steps, each bounded by about a heartbeat timeout: find an up-to-date target, drain writes, and trigger
+// the target's election. Writes continue during the first.
+func (t *transferrer) run(ctx context.Context, node *raft.Raft, targets []Server) error {
 	term := node.CurrentTerm()
-	target, err := r.awaitTarget(ctx, node, term, targets)
+	target, err := t.awaitTarget(ctx, node, term, targets)
 	if err != nil {
 		return err
 	}
-	open, ok := r.gate.close()
+	to := raft.ServerID(target.ID)
+
+	open, ok := t.gate.close()
 	if !ok {
 		return errors.New("another transfer is in progress")
 	}
 	defer open()
-	drainCtx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes in progress did not finish in time"))
+
+	drainCtx, cancel := context.WithTimeoutCause(ctx, t.heartbeat, errors.New("writes in progress did not finish in time"))
 	defer cancel()
-	to := raft.ServerID(target.ID)
-	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.Contacts().MatchIndex(to, term) >= node.LastIndex() }); err != nil {
+	drained := func() bool { return t.gate.idle() && t.transport.Contacts().MatchIndex(to, term) >= node.LastIndex() }
+	if err := poll(drainCtx, drained); err != nil {
 		return err
 	}
-	return r.triggerElection(ctx, node, term, to, raft.ServerAddress(target.Address))
+
+	return t.triggerElection(ctx, node, term, to, raft.ServerAddress(target.Address))
 }
 
 // awaitTarget returns the first target that answers a message sent from now on and has all current entries.
-func (r *Replica) awaitTarget(ctx context.Context, node *raft.Raft, term uint64, targets []Server) (Server, error) {
-	start, last := time.Now(), node.LastIndex()
-	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errTargetLags)
+func (t *transferrer) awaitTarget(ctx context.Context, node *raft.Raft, term uint64, targets []Server) (Server, error) {
+	start := time.Now()
+	last := node.LastIndex()
+	ctx, cancel := context.WithTimeoutCause(ctx, t.heartbeat, errTargetLags)
 	defer cancel()
+
 	var ready *Server
 	var why error
 	err := poll(ctx, func() bool {
 		silent := 0
 		for i, s := range targets {
 			id := raft.ServerID(s.ID)
-			match := r.transport.Contacts().MatchIndex(id, term)
-			switch answers := r.transport.Contacts().RespondedSince(id, term, start); {
+			match := t.transport.Contacts().MatchIndex(id, term)
+			switch answers := t.transport.Contacts().RespondedSince(id, term, start); {
 			case answers && match >= last:
 				ready = &targets[i]
 				return true
 			case answers:
 				why = fmt.Errorf("server %s lags by %d log entries, try again when it has caught up", id, last-match)
-			case !r.isResponsive(id, term):
+			case !t.isResponsive(id, term):
 				silent++
 			}
 		}
 		return silent == len(targets)
 	})
+
 	switch {
 	case ready != nil:
 		return *ready, nil
@@ -129,20 +161,22 @@ func (r *Replica) awaitTarget(ctx context.Context, node *raft.Raft, term uint64,
 var errTargetLags = errors.New("the target lags behind")
 
 // isResponsive reports whether a follower has answered a message sent within the last heartbeat timeout.
-func (r *Replica) isResponsive(id raft.ServerID, term uint64) bool {
-	return r.transport.Contacts().Silence(id, term) <= r.cfg.HeartbeatTimeout
+func (t *transferrer) isResponsive(id raft.ServerID, term uint64) bool {
+	return t.transport.Contacts().Silence(id, term) <= t.heartbeat
 }
 
 // triggerElection tells the target to start an election, and waits until this replica has lost leadership.
-func (r *Replica) triggerElection(ctx context.Context, node *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
+func (t *transferrer) triggerElection(ctx context.Context, node *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
 	// The target's election ignores the lease, so reads must stop relying on it.
-	r.transfers.Add(1)
-	r.refreshLeaderStatus()
-	defer r.refreshLeaderStatus()
-	defer r.transfers.Add(-1)
-	sent := r.transport.RequestElection(to, address)
-	ctx, cancel := context.WithTimeoutCause(ctx, r.electionTimeout(), fmt.Errorf("server %s did not take over in time", to))
+	t.elections.Add(1)
+	t.changed()
+	defer t.changed()
+	defer t.elections.Add(-1)
+
+	sent := t.transport.RequestElection(to, address)
+	ctx, cancel := context.WithTimeoutCause(ctx, t.electionTimeout(), fmt.Errorf("server %s did not take over in time", to))
 	defer cancel()
+
 	var refusal error
 	err := poll(ctx, func() bool {
 		select {
@@ -154,7 +188,8 @@ func (r *Replica) triggerElection(ctx context.Context, node *raft.Raft, term uin
 	if node.State() != raft.Leader || node.CurrentTerm() != term {
 		return nil
 	}
-	r.leaseVoidTerm.Store(term) // the target may have got the message, and can start its election at any time
+
+	t.leaseVoidTerm.Store(term) // the target may have got the message, and can start its election at any time
 	if refusal != nil {
 		return fmt.Errorf("server %s: %w", to, refusal)
 	}
@@ -176,81 +211,4 @@ func poll(ctx context.Context, ready func() bool) error {
 		}
 	}
 	return nil
-}
-
-// writeGate blocks writes during a leadership transfer, so that the target can get every entry. The zero value is open.
-type writeGate struct {
-	mu       sync.Mutex
-	inFlight int           // writes in progress
-	reopened chan struct{} // closed when the gate reopens; nil while it is open
-}
-
-// close closes the gate until open is called. ok is false if it is already closed.
-func (g *writeGate) close() (open func(), ok bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.reopened != nil {
-		return nil, false
-	}
-	g.reopened = make(chan struct{})
-	return func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		close(g.reopened)
-		g.reopened = nil
-	}, true
-}
-
-// wait blocks until the gate is open or ctx ends.
-func (g *writeGate) wait(ctx context.Context) error {
-	g.mu.Lock()
-	shut := g.reopened
-	g.mu.Unlock()
-	if shut == nil {
-		return nil
-	}
-	select {
-	case <-shut:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// enter admits a write unless the gate is closed. The caller calls leave when the write is done.
-func (g *writeGate) enter() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.reopened != nil {
-		return false
-	}
-	g.inFlight++
-	return true
-}
-
-func (g *writeGate) leave() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.inFlight--
-}
-
-// idle reports whether no write is in progress.
-func (g *writeGate) idle() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.inFlight == 0
-}
-
-// write is like call, for calls that append to the log. It waits for a leadership transfer to end.
-func (r *Replica) write(ctx context.Context, ask func(*raft.Raft) error) error {
-	if err := r.gate.wait(ctx); err != nil {
-		return fmt.Errorf("%w: %w", raft.ErrLeadershipTransferInProgress, err)
-	}
-	return r.call(ctx, func(node *raft.Raft) error {
-		if !r.gate.enter() { // closed since the wait above
-			return raft.ErrLeadershipTransferInProgress
-		}
-		defer r.gate.leave()
-		return ask(node)
-	})
 }

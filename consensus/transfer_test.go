@@ -53,7 +53,7 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			m := c.others(l)[0]
 			heal := tc.inject(c, m, disks[m.cfg.ID])
 			if !tc.slow {
-				testwait.Until(t, "the target to count as unresponsive", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
+				testwait.Until(t, "the target to count as unresponsive", func() bool { return !l.transfers.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
 			}
 			stop := keepWriting(t, l)
 			for range 2 {
@@ -123,7 +123,11 @@ func TestWritesDuringTransfer(t *testing.T) {
 				}
 			}()
 		}
-		testwait.Until(t, "write load", func() bool { l.gate.mu.Lock(); defer l.gate.mu.Unlock(); return l.gate.inFlight > 0 })
+		testwait.Until(t, "write load", func() bool {
+			l.transfers.gate.mu.Lock()
+			defer l.transfers.gate.mu.Unlock()
+			return l.transfers.gate.inFlight > 0
+		})
 		began := time.Now()
 		if err := l.TransferLeadership(testwait.Context(t), ""); err != nil {
 			t.Fatal(err)

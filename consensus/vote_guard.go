@@ -86,9 +86,13 @@ func (r *Replica) clearLostIndex(node *raft.Raft) {
 	if lost.Index == 0 {
 		return
 	}
-	if last := r.lastEntry(node); last.Index == 0 || last.Lacks(lost) && last != (logstore.Position{Index: r.leaderCommit.Load(), Term: node.CurrentTerm()}) {
+
+	last := r.lastEntry(node)
+	committed := logstore.Position{Index: r.progress.leaderCommitIndex(), Term: node.CurrentTerm()}
+	if last.Index == 0 || (last.Lacks(lost) && last != committed) {
 		return
 	}
+
 	err := r.store.SetValue("record that the log is complete", disk.KeyLostIndex, nil)
 	if err == nil { // the store reports write errors
 		r.votes.require(lostEntriesKey, logstore.Position{})
@@ -189,7 +193,7 @@ func (r *Replica) queryVoters(node *raft.Raft) {
 		case <-time.After(queryInterval):
 		case <-r.stop:
 			return
-		case <-r.failed:
+		case <-r.Failed():
 			return
 		}
 	}
@@ -211,7 +215,7 @@ func (r *Replica) queryPeer(id, addr string) *raftnet.Handshake {
 	if err != nil {
 		return nil
 	}
-	r.recordConflict(id, compareLineages(own, peer))
+	r.lineages.recordConflict(id, compareLineages(own, peer))
 	return &peer
 }
 

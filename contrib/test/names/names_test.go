@@ -24,11 +24,12 @@ var pages = []string{
 	"contrib/docs/tours.md",
 	"contrib/docs/terms.md",
 	"catalog/local/DESIGN.md",
+	"consensus/DESIGN.md",
 	"consensus/leader/DESIGN.md",
 }
 
 // notNames look like names of Go, and are something else.
-var notNames = []string{"serfHealth", "web.service.consul"}
+var notNames = []string{"peers.json", "peers.json.done", "serfHealth", "web.service.consul"}
 
 func TestPagesNameExistingCode(t *testing.T) {
 	root := os.DirFS(repoRoot)
