@@ -263,6 +263,46 @@ func TestExclusionsKeepOtherAnswers(t *testing.T) {
 	}
 }
 
+// A prepared query takes healthy instances from anywhere first, and then those that a guard keeps.
+func TestFailoverToKeptInstances(t *testing.T) {
+	const healthy, failed, kept = "healthy", "failed", "kept"
+	for _, c := range []struct{ here, dc2, dc3, want string }{
+		{kept, kept, healthy, "10.3.0.1"},
+		{kept, kept, kept, "10.1.0.1"},
+		{failed, kept, kept, "10.2.0.1"},
+		{failed, failed, kept, "10.3.0.1"},
+		{failed, failed, failed, "NXDOMAIN"},
+	} {
+		var catalogs []*state.State
+		for i, is := range []string{c.here, c.dc2, c.dc3} {
+			rows := dnstest.Catalog(t, fmt.Sprintf("node n1 10.%d.0.1", i+1))
+			dnstest.Apply(t, rows, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+			web := &command.Register{
+				Node: *rows.Snapshot().Node("n1"), Instance: &catalog.Instance{ID: "web", Name: "web"},
+				Checks: []*catalog.Check{{ID: "up", ServiceID: "web", Status: catalog.Critical}},
+			}
+			switch is {
+			case healthy:
+				web.Checks[0].Status = catalog.Passing
+			case kept:
+				web.Instance.Guard = &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
+			}
+			dnstest.Apply(t, rows, web)
+			catalogs = append(catalogs, rows)
+		}
+		dnstest.AddPreparedQueries(t, catalogs[0], catalog.PreparedQuery{
+			Name: "web", Service: catalog.ServiceQuery{Service: "web", Failover: catalog.QueryFailover{NearestN: 2}},
+		})
+		a := newAgent(t, newAgentSource(catalogs[0], catalogs[1:]...), nil)
+
+		reply, _ := a.serve(dnstest.PackQuery(t, "web.query.consul.", mdns.TypeA, 1232), dnstest.Localhost)
+
+		if got, _, _ := strings.Cut(summary(t, reply), ","); got != c.want {
+			t.Errorf("%s here, %s in dc2, %s in dc3: %s, want %s", c.here, c.dc2, c.dc3, got, c.want)
+		}
+	}
+}
+
 // Each kind of miss has its own lane, so that a flood of one fails no other.
 func TestLanesOfMisses(t *testing.T) {
 	_, src := newEstate(t)

@@ -48,12 +48,17 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	defer func() { a.Stale = a.Stale || source.stale }() // also for negative answers
 	criteria := health.CriteriaOf(&q.Service)
 	got := q.Run(l.dc, source, criteria.Healthy)
-	there := l
-	if got.Datacenter != "" {
-		there = source.last
-	}
-	var tally Tally
 	filter := instanceFilter{Criteria: criteria, matches: q.Service.Matches, mismatch: Unwanted}
+
+	there := l
+	if from := source.answering(got, filter); from != nil {
+		there = from.lookup
+		got.Datacenter = from.dc
+		got.Service = from.service
+		got.Seen = from.entries
+	}
+
+	var tally Tally
 	live := there.candidates(got.Seen, there.rank(q, got, filter), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:
@@ -146,15 +151,41 @@ func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w insta
 // querySource gives a prepared query access to the datacenters that a lookup knows.
 type querySource struct {
 	*lookup
-	last  *lookup // in the other datacenter that was read last
+	read  []queryTarget // in the order of the failover
 	stale bool
 	why   Kind // why the last unavailable datacenter could not be read
+}
+
+// queryTarget is a service that a prepared query has read.
+type queryTarget struct {
+	*lookup
+	dc      string // "" for the query's own
+	service string
+	entries []catalog.Entry
+}
+
+// answering returns the target whose instances are answered, or nil if none has any.
+//
+// That is the one where the query has found healthy instances. Without those, it is the first where a guard keeps some.
+// NXDOMAIN would otherwise follow from a check that fails everywhere, which is what a guard is for.
+func (p *querySource) answering(got catalog.QueryAnswer, filter instanceFilter) *queryTarget {
+	if len(got.Found) > 0 {
+		return &p.read[len(p.read)-1]
+	}
+
+	for i := range p.read {
+		target := &p.read[i]
+		if len(target.untraced().candidates(target.entries, filter, new(Tally))) > 0 {
+			return target
+		}
+	}
+	return nil
 }
 
 // Entries implements catalog.QuerySource.
 func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 	if dc == "" {
-		return p.snap.Entries(service), nil
+		return p.readAt(p.lookup, dc, service), nil
 	}
 	there, view := p.inDatacenter(dc)
 	if there == nil {
@@ -164,9 +195,15 @@ func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 		p.why = view
 		return nil, catalog.Errorf(catalog.Unavailable, "datacenter %q cannot be asked", dc)
 	}
+
+	p.stale = there.stale
+	return p.readAt(there, dc, service), nil
+}
+
+func (p *querySource) readAt(there *lookup, dc, service string) []catalog.Entry {
 	entries := there.snap.Entries(service)
-	p.last, p.stale = there, there.stale
-	return entries, nil
+	p.read = append(p.read, queryTarget{lookup: there, dc: dc, service: service, entries: entries})
+	return entries
 }
 
 // Datacenters implements catalog.QuerySource.

@@ -156,11 +156,6 @@ func (w *World) runQuery(agent, name string, expect func(dc string, in view, q *
 		}
 		if q.Failover && mayInclude && !oneAlways(instances, found) {
 			cases = append(cases, expect(other, there, q))
-
-			// A query fails over only to healthy instances, and not to those that a guard keeps.
-			if !oneAlways(w.states(other, q.Service, there), found) {
-				cases = append(cases, expect(own, in, q))
-			}
 		}
 	}
 	return either(cases)
