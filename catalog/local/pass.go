@@ -165,8 +165,11 @@ func (y *Syncer) compare(d *planner) *comparison {
 		c.add(store, snap, node, key)
 	}
 	d.seen = make(map[string]time.Time, len(c.want.checks))
+	d.hasResult = make(map[string]bool, len(c.want.checks))
 	for id := range c.want.checks {
-		d.seen[id] = store.states[id].seen
+		st := store.states[id]
+		d.seen[id] = st.seen
+		d.hasResult[id] = st.reported || !st.seen.IsZero()
 	}
 	d.secrets.collect(store, c, y.tokens)
 	y.tokens = d.secrets

@@ -92,7 +92,9 @@ type planner struct {
 	node catalog.Node
 	want rows
 	seen map[string]time.Time // when each check's status was seen, by check ID
-	have rows
+	// hasResult names the checks that have had a result. One that has failed from its start has no time in seen.
+	hasResult map[string]bool
+	have      rows
 	// snapshot is the source of have. It holds the aggregate status of checks with observers.
 	snapshot *state.Snapshot
 	// unconfirmed holds rows whose last write the snapshot may not include. They are written again.
@@ -118,6 +120,7 @@ func (d *planner) plan() plan {
 	d.checkSteps(&p, registers)
 	d.removalSteps(&p)
 	d.inheritSteps(&p)
+	standIns := d.standIns()
 	for key, r := range registers {
 		w := newRows()
 		rank := rankRegistration
@@ -133,9 +136,14 @@ func (d *planner) plan() plan {
 			}
 		}
 		slices.SortFunc(r.Checks, func(a, b *catalog.Check) int { return cmp.Compare(a.ID, b.ID) })
+		fallback := append(d.tagFallback(r.Instance), d.healthFallback(r)...)
+		if r.Instance != nil {
+			// They are not among the step's writes, which would pass for writes of the checks themselves.
+			r.Checks = append(r.Checks, standIns[key.service]...)
+		}
 		p.steps = append(p.steps, step{
 			rank: rank, key: key.service, service: key.service, secret: key.secret, command: r, writes: w, checksOnly: r.Instance == nil,
-			fallback: append(d.tagFallback(r.Instance), d.healthFallback(key, r)...),
+			fallback: fallback,
 		})
 	}
 	for _, s := range p.steps {
@@ -159,7 +167,7 @@ func compareBool(a, b bool) int {
 }
 
 // registrationKey groups rows into one Register command, by service ("" for the node) and token. A check with its own
-// token must not gain the permissions of its service's token.
+// token must not gain the permissions of its service's token, so only its [standIn] comes with the instance.
 type registrationKey struct{ service, secret string }
 
 // instanceSteps returns the registrations needed.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
 )
@@ -107,33 +108,67 @@ func (s step) withToken(secret string) step {
 	return s
 }
 
-// healthFallback returns the steps that the node's token writes when a registration is refused: the results of the
-// checks that the catalog has. If a failing check is missing from the catalog, the instance is removed, because nothing
-// else takes it out of DNS.
-func (d *planner) healthFallback(key registrationKey, r *command.Register) []step {
+// healthFallback returns the steps that keep the catalog's health right while a registration is refused.
+func (d *planner) healthFallback(r *command.Register) []step {
 	var steps []step
 	for _, want := range r.Checks {
 		have := d.have.checks[want.ID]
+
 		switch {
 		case want.IsMaintenance():
-		case have == nil:
-			failed := health.Confirmed(want) && !d.seen[want.ID].IsZero()
-			// If the service has a different token, the syncer would only register the instance again.
-			if failed && d.have.instances[key.service] != nil && key.secret == d.secrets.service(key.service) {
-				s := d.removeInstance(key.service)
-				s.isFallback = true
-				return []step{s}
+		case have != nil && have.ServiceID == want.ServiceID:
+			steps = append(steps, d.resultFallback(want, have)...)
+		case !d.needsFallback(want):
+		case d.hasOwnToken(want):
+			s := d.standInStep(want)
+			if have == nil { // the instance of a moved check has no stand-in, so it would only be registered again
+				s.fallback = d.removalFallback(want)
 			}
-		case have.ServiceID != want.ServiceID:
-		case !sameStatus(want, have) || d.sendOutputs && want.Output != have.Output || d.mustRewrite(want.ID):
-			row := *have
-			row.Status, row.Condition, row.Output = want.Status, want.Condition, want.Output
-			s := d.statusStep(&row)
-			s.secret, s.isFallback = d.secrets.service(""), true
 			steps = append(steps, s)
+		default:
+			if removal := d.removalFallback(want); removal != nil {
+				return removal
+			}
 		}
 	}
 	return steps
+}
+
+// resultFallback lets the node's token write the result of a check that the catalog has.
+func (d *planner) resultFallback(want, have *catalog.Check) []step {
+	outputDue := d.sendOutputs && want.Output != have.Output
+	if sameStatus(want, have) && !outputDue && !d.mustRewrite(want.ID) {
+		return nil
+	}
+
+	row := *have
+	row.Status = want.Status
+	row.Condition = want.Condition
+	row.Output = want.Output
+
+	s := d.statusStep(&row)
+	s.secret = d.secrets.service("")
+	s.isFallback = true
+	return []step{s}
+}
+
+// needsFallback reports whether a check that the catalog lacks has a result, and an owner there that the result concerns.
+func (d *planner) needsFallback(c *catalog.Check) bool {
+	hasOwner := c.ServiceID == "" || d.have.instances[c.ServiceID] != nil
+	return hasOwner && d.hasResult[c.ID]
+}
+
+// removalFallback removes the instance of a failing check that no token can register, because nothing else takes it out
+// of DNS. The instance does not return without the check, because both come in one command.
+func (d *planner) removalFallback(c *catalog.Check) []step {
+	hasFailed := health.Confirmed(c) && c.Condition != health.Pending // a pending one only needs more successes
+	if c.ServiceID == "" || !hasFailed {
+		return nil
+	}
+
+	s := d.removeInstance(c.ServiceID)
+	s.isFallback = true
+	return []step{s}
 }
 
 // deniedPause is the delay before a write that ACLs denied is retried. A change of tokens or policies ends it early.
