@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -30,6 +31,9 @@ type disk struct {
 	tokens   *tokenFiles
 	log      *slog.Logger
 	unusable map[string]bool // paths of the files that were unusable at startup
+
+	replace   func(path string, data []byte) error // writes a record's file; tests make it hang
+	busySince atomic.Pointer[time.Time]            // when the work on the present file began; nil if there is none
 }
 
 const recordSuffix = ".json"
@@ -37,6 +41,8 @@ const recordSuffix = ".json"
 // openDisk creates the directories and removes temporary files left by a crash.
 func openDisk(dir string, log *slog.Logger) (*disk, error) {
 	d := &disk{services: filepath.Join(dir, "services"), checks: filepath.Join(dir, "checks"), log: log, unusable: map[string]bool{}}
+	d.replace = atomicfile.Replace
+
 	for _, sub := range []string{d.services, d.checks} {
 		if err := atomicfile.Dir(sub); err != nil {
 			return nil, fmt.Errorf("registrations: %w", err)
@@ -103,40 +109,72 @@ func (d *disk) each(dir string, accept func(record) bool) error {
 	return nil
 }
 
-// save writes the changes of an edit. Services go first, for crash safety: a check's own file may be deleted only after
-// its service's file includes it, and a check file left without its service is recognized as an orphan.
-func (d *disk) save(e *edit) error {
-	for id, v := range e.dirty.services {
-		path := fileOf(d.services, id)
-		if v == nil || v.from != fromHTTP {
-			if err := d.remove(path); err != nil {
-				return err
+// file is what one file must have.
+type file struct {
+	path   string
+	record *record // nil: the file is removed
+}
+
+// filesOf returns the files that an edit changes, in the order to save them in. It does no I/O, and the result does not
+// depend on the table afterwards.
+//
+// Services go first, for crash safety: a check's own file may be deleted only after its service's file includes it, and a
+// check file left without its service is recognized as an orphan.
+func (d *disk) filesOf(e *edit) []file {
+	var files []file
+
+	for _, id := range slices.Sorted(maps.Keys(e.dirty.services)) {
+		f := file{path: fileOf(d.services, id)}
+		if v := e.service(id); v != nil && v.from == fromHTTP {
+			def := v.def
+			for _, c := range sorted(slices.Values(e.checksOf(id)), func(c *check) string { return c.def.ID }) {
+				if c.attached && c.from == fromHTTP {
+					def.Checks = append(def.Checks, c.def)
+				}
 			}
-			continue
+			f.record = &record{Service: &def}
 		}
-		def := v.def
-		for _, c := range sorted(slices.Values(e.checksOf(id)), func(c *check) string { return c.def.ID }) {
-			if c.attached && c.from == fromHTTP {
-				def.Checks = append(def.Checks, c.def)
-			}
-		}
-		if err := d.write(path, record{Service: &def}); err != nil {
-			return err
-		}
+		files = append(files, f)
 	}
-	for id := range e.dirty.checks {
-		path := fileOf(d.checks, id)
-		var err error
+
+	for _, id := range slices.Sorted(maps.Keys(e.dirty.checks)) {
+		f := file{path: fileOf(d.checks, id)}
 		if c := e.check(id); c != nil && c.from == fromHTTP && !c.attached {
-			err = d.write(path, record{Check: &c.def, Until: c.until})
+			f.record = &record{Check: &c.def, Until: c.until}
+		}
+		files = append(files, f)
+	}
+
+	return files
+}
+
+// save writes and removes files, up to the first error. The caller holds backlog.diskMu.
+func (d *disk) save(files []file) error {
+	defer d.busySince.Store(nil)
+
+	for _, f := range files {
+		began := time.Now()
+		d.busySince.Store(&began)
+
+		var err error
+		if f.record != nil {
+			err = d.write(f.path, *f.record)
 		} else {
-			err = d.remove(path)
+			err = d.remove(f.path)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// busyFor returns how long the disk has worked on the present file, or 0. Any goroutine may call it.
+func (d *disk) busyFor() time.Duration {
+	if began := d.busySince.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
 }
 
 // write saves a record and its tokens. The tokens go first, because a record without them would be synced with other
@@ -149,7 +187,7 @@ func (d *disk) write(path string, r record) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Replace(path, data); err != nil {
+	if err := d.replace(path, data); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "save registration: %w", err) // this code shows the cause to the client
 	}
 	return nil

@@ -27,7 +27,8 @@ func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) err
 	if err != nil {
 		return err
 	}
-	err = ed.changeIfSaved(func(e *edit) error {
+	err = ed.changeIfSaved(rowKey{instance: n.ID}, func(e *edit) error {
+		n := n // keepTagRules changes it, and this function may run again
 		keepsRules := e.keepTagRules(&n, replaceChecks)
 		for _, c := range e.checksOf(n.ID) {
 			replaced := replaceChecks
@@ -71,7 +72,7 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 	if err != nil {
 		return err
 	}
-	return ed.changeIfSaved(func(e *edit) error {
+	return ed.changeIfSaved(rowKey{check: n.ID}, func(e *edit) error {
 		if n.ServiceID != "" && e.service(n.ServiceID) == nil {
 			return catalog.Errorf(catalog.NotFound, "ServiceID %q does not exist: this agent has no such service for the check %q", n.ServiceID, n.ID)
 		}

@@ -1,54 +1,66 @@
 package local
 
-import "maps"
+import (
+	"errors"
+	"reflect"
+	"time"
 
-// changeIfSaved lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes
-// in memory. It is for registrations, whose callers rely on their return after a restart.
-func (ed Editor) changeIfSaved(f func(*edit) error) error {
-	s := ed.store
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	e, err := ed.edit(f)
-	if err != nil {
-		return err
-	}
-	if s.disk != nil {
-		s.saveUnsaved() // first, so that a registration does not get the old files of its checks back after a crash
-		if err := s.disk.save(e); err != nil {
-			return err
-		}
-	}
-	s.commit(e)
-	return nil
+	"muster/catalog"
+	"muster/catalog/pkg/longlock"
+)
+
+// stuckAfter is how long one file may take before the disk counts as stuck. Only registrations wait longer.
+const stuckAfter = 2 * time.Second
+
+var errStuck = errors.New("the disk does not answer")
+
+// backlog names the registrations that have changed in memory, and whose files are still to be written.
+type backlog struct {
+	// diskMu is held while files are written, and is taken before Store.writeMu. Nobody waits for the disk under writeMu,
+	// or one write that hangs would block all later maintenance and deregistrations.
+	diskMu longlock.Mutex
+
+	// Store.writeMu guards the other fields.
+	untried rowSet        // no save has begun since they changed
+	refused rowSet        // their last save has failed
+	next    chan struct{} // closed when the save that waits for diskMu has ended; nil if none waits
 }
 
-// change lets f edit the table, publishes the result and then saves it. If f fails, nothing changes. If the disk fails,
-// the change stays in effect and is saved later, because a host with a broken disk must be able to leave the answers.
+// change lets f edit the table, publishes the result and then saves it. If f fails, nothing changes. If the disk fails
+// or hangs, the change stays in effect and is saved later, because a host with a broken disk must be able to leave the
+// answers.
 func (ed Editor) change(f func(*edit) error) error {
 	s := ed.store
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	e, err := ed.edit(f)
-	if err != nil {
+	e, err := ed.publish(f)
+	if err != nil || s.disk == nil {
 		return err
 	}
-	s.commit(e)
-	if s.disk == nil {
-		return nil
-	}
+
 	if ed.by != nil {
 		s.SyncNow() // a caller waits for both the servers and the disk
 	}
-	// The edit is saved alone, because a full disk can still delete files.
-	if err := s.disk.save(e); err != nil {
-		maps.Copy(s.unsaved.services, e.dirty.services)
-		maps.Copy(s.unsaved.checks, e.dirty.checks)
-		s.saveErr.Store(&err)
-		s.cfg.Logger.Warn("a change is in effect but not saved: a restart may undo it", "error", err)
-		return nil
+	if len(e.dirty.services)+len(e.dirty.checks) > 0 {
+		s.saveUnlessStuck()
 	}
-	s.saveUnsaved()
 	return nil
+}
+
+// publish lets f edit the table, publishes the result, and adds it to the backlog.
+func (ed Editor) publish(f func(*edit) error) (*edit, error) {
+	s := ed.store
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	e, err := ed.edit(f)
+	if err != nil {
+		return nil, err
+	}
+
+	s.commit(e)
+	if s.disk != nil {
+		e.addKeys(s.backlog.untried)
+	}
+	return e, nil
 }
 
 // edit returns the changes that f makes, with their author. The caller holds writeMu.
@@ -58,32 +70,212 @@ func (ed Editor) edit(f func(*edit) error) (*edit, error) {
 	return e, f(e)
 }
 
-// SaveAgain tries to save the changes that the disk has refused. [Store.Unsaved] has the result.
-func (s *Store) SaveAgain() {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	s.saveUnsaved()
+// changeIfSaved lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes
+// in memory. It is for registrations, whose callers rely on their return after a restart. row is what f registers.
+//
+// Other changes go on while the files are written. For example, an operator deregisters one of the service's checks, which
+// the new file still has. So f runs again after the write, and its edit is published only if it needs the same files.
+// Otherwise the write is repeated. f must change nothing but its edit.
+func (ed Editor) changeIfSaved(row rowKey, f func(*edit) error) error {
+	s := ed.store
+	if s.disk == nil {
+		_, err := ed.publish(f)
+		return err
+	}
+
+	f = s.unlessRemovedMeanwhile(row, f)
+
+	s.backlog.diskMu.Lock()
+	defer s.backlog.diskMu.Unlock()
+
+	var written draft
+	for {
+		next, err := ed.publishIfWritten(f, written)
+		if next.edit == nil && err == nil {
+			return nil
+		}
+
+		// The backlog goes first, so that a registration does not get the old files of its checks back after a crash.
+		// It also takes back the files of a draft that is outdated.
+		s.saveBacklog()
+		if err != nil {
+			return err
+		}
+
+		if err := s.disk.save(next.files); err != nil {
+			return err
+		}
+		written = next
+	}
 }
 
-// saveUnsaved is SaveAgain for a caller that holds writeMu. It saves the registrations as they are now.
-func (s *Store) saveUnsaved() {
-	if s.Unsaved() == nil {
+// draft is an edit that is not published yet, with its files.
+type draft struct {
+	edit  *edit
+	files []file
+}
+
+// publishIfWritten runs f, and publishes its edit if that needs just the files that are written. It then returns the zero
+// draft. Otherwise it returns the draft to write, and adds the rows of the written one to the backlog.
+func (ed Editor) publishIfWritten(f func(*edit) error, written draft) (draft, error) {
+	s := ed.store
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	var next draft
+	e, err := ed.edit(f)
+	if err == nil {
+		next = draft{edit: e, files: s.disk.filesOf(e)}
+	}
+
+	if err == nil && written.edit != nil && reflect.DeepEqual(next.files, written.files) {
+		s.commit(e)
+		return draft{}, nil
+	}
+
+	if written.edit != nil {
+		written.edit.addKeys(s.backlog.untried)
+	}
+	return next, err
+}
+
+// unlessRemovedMeanwhile makes a registration fail if its row is removed while it waits for a stuck disk.
+//
+// A program registers again, gives up waiting, deregisters and exits. The deregistration takes effect at once. If the
+// registration went on when the disk returns, it would bring the service back, and nobody would remove it again.
+func (s *Store) unlessRemovedMeanwhile(row rowKey, f func(*edit) error) func(*edit) error {
+	began := time.Now()
+
+	s.mu.Lock()
+	existed := s.table.has(row)
+	s.mu.Unlock()
+
+	return func(e *edit) error {
+		if existed && !e.base.has(row) && time.Since(began) >= stuckAfter {
+			return catalog.Errorf(catalog.Conflict, "%q was deregistered while this registration waited for the disk", row.instance+row.check)
+		}
+		return f(e)
+	}
+}
+
+// SaveAgain tries to save the changes that are in effect but not on disk. It does not wait for a stuck disk.
+// [Store.Unsaved] has the result.
+func (s *Store) SaveAgain() {
+	if s.Unsaved() != nil {
+		s.saveUnlessStuck()
+	}
+}
+
+// saveUnlessStuck saves the backlog, and waits for that unless the disk is stuck.
+func (s *Store) saveUnlessStuck() {
+	saved := s.startSave()
+
+	for {
+		patience := stuckAfter - s.disk.busyFor()
+		if patience <= 0 {
+			s.reportStuck(saved)
+			return
+		}
+
+		select {
+		case <-saved:
+			return
+		case <-time.After(patience):
+		}
+	}
+}
+
+// startSave saves the backlog in a goroutine, and returns a channel that is closed afterwards. Callers share a save that
+// has not begun, so a stuck disk keeps at most two goroutines.
+func (s *Store) startSave() <-chan struct{} {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	if s.backlog.next != nil {
+		return s.backlog.next
+	}
+
+	saved := make(chan struct{})
+	s.backlog.next = saved
+
+	go func() {
+		s.backlog.diskMu.Lock()
+		defer s.backlog.diskMu.Unlock()
+
+		s.writeMu.Lock()
+		s.backlog.next = nil
+		s.writeMu.Unlock()
+
+		s.saveBacklog()
+
+		s.writeMu.Lock()
+		defer s.writeMu.Unlock()
+		close(saved)
+		s.reportIfAllSaved() // a caller may have reported the disk as stuck just now
+	}()
+
+	return saved
+}
+
+// saveBacklog saves the registrations of the backlog as they are now. The caller holds diskMu.
+//
+// The untried ones are saved apart from those that the disk has refused, because a full disk can still delete files.
+func (s *Store) saveBacklog() {
+	if err := s.saveRows(s.backlog.untried); err != nil {
+		s.cfg.Logger.Warn(unsavedMessage, "error", err)
 		return
 	}
+	_ = s.saveRows(s.backlog.refused) // logged when it first failed
+}
+
+const unsavedMessage = "a change is in effect but not saved: a restart may undo it"
+
+// saveRows empties a set of the backlog, and saves its rows. If that fails, they count as refused.
+func (s *Store) saveRows(set rowSet) error {
+	s.writeMu.Lock()
 	e := s.table.edit()
-	for id := range s.unsaved.services {
-		e.dirty.services[id] = e.service(id)
+	for key := range set {
+		e.mark(key)
 	}
-	for id := range s.unsaved.checks {
-		e.markCheck(id)
-	}
-	if err := s.disk.save(e); err != nil {
+	clear(set)
+	files := s.disk.filesOf(e)
+	s.writeMu.Unlock()
+
+	err := s.disk.save(files)
+
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if err != nil {
+		e.addKeys(s.backlog.refused)
 		s.saveErr.Store(&err)
-		return
+		return err
 	}
-	s.unsaved = newTable()
-	s.saveErr.Store(nil)
-	s.cfg.Logger.Info("all changes are saved again")
+
+	s.reportIfAllSaved()
+	return nil
+}
+
+// reportStuck makes Unsaved fail, unless the save has ended after all.
+func (s *Store) reportStuck(saved <-chan struct{}) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	select {
+	case <-saved:
+		return
+	default:
+	}
+
+	if s.saveErr.Swap(&errStuck) != &errStuck {
+		s.cfg.Logger.Warn(unsavedMessage, "error", errStuck)
+	}
+}
+
+// reportIfAllSaved ends the error of Unsaved if the backlog is empty. The caller holds diskMu and writeMu.
+func (s *Store) reportIfAllSaved() {
+	if len(s.backlog.untried)+len(s.backlog.refused) == 0 && s.saveErr.Swap(nil) != nil {
+		s.cfg.Logger.Info("all changes are saved again")
+	}
 }
 
 // Unsaved returns why changes that are in effect are not on disk, or nil if all are.

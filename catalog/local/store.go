@@ -58,8 +58,7 @@ type Store struct {
 	routine   notify.Notifier // any other change that must be synced
 	requested notify.Notifier // a caller waits for a sync
 
-	// writeMu serializes registrations, and is taken before mu. Only writeMu is held during disk writes, so that a slow
-	// disk cannot delay check results.
+	// writeMu serializes edits, and is taken before mu. Neither is held while files are written.
 	writeMu sync.Mutex
 	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
 	// Guarded by writeMu.
@@ -67,10 +66,9 @@ type Store struct {
 	// incomplete is set while a wrong config file may hold the services of those checks. Guarded by writeMu.
 	incomplete bool
 	// copies holds what LoadCopies last registered, by kind of source and service ID. Guarded by writeMu.
-	copies map[string]map[string]catalog.ServiceDefinition
-	// unsaved names the registrations whose files may be outdated. Only its keys count. Guarded by writeMu.
-	unsaved *table
-	// saveErr says why they could not be saved. It is nil if there are none.
+	copies  map[string]map[string]catalog.ServiceDefinition
+	backlog backlog
+	// saveErr says why the backlog could not be saved. It is nil while saves succeed.
 	saveErr atomic.Pointer[error]
 
 	mu        sync.Mutex
@@ -101,7 +99,7 @@ func New(cfg Config) (*Store, error) {
 		copies:        map[string]map[string]catalog.ServiceDefinition{},
 		journal:       newStateJournal(cfg.Journal),
 		table:         newTable(),
-		unsaved:       newTable(),
+		backlog:       backlog{untried: rowSet{}, refused: rowSet{}},
 		instances:     map[string]*catalog.Instance{},
 		states:        map[string]*trackedCheck{},
 		authors:       authors{},

@@ -136,7 +136,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 func (y *Syncer) Run(ctx context.Context) {
 	var reaper sync.WaitGroup
 	defer reaper.Wait()
-	// Reaping writes to disk. It has its own goroutine so that a stuck disk cannot delay check results.
+	// Reaping waits for the disk. It has its own goroutine so that a slow disk cannot delay check results.
 	reaper.Go(func() { y.reap(ctx) })
 	y.flushed = time.Now()
 	for {

@@ -52,6 +52,10 @@ func newTable() *table {
 	return &table{services: map[string]*service{}, checks: map[string]*check{}, owned: map[string]map[string]*check{}}
 }
 
+func (t *table) has(key rowKey) bool {
+	return t.services[key.instance] != nil || t.checks[key.check] != nil
+}
+
 // setCheck stores a check under an ID. c may be nil.
 func (t *table) setCheck(id string, c *check) {
 	if old := t.checks[id]; old != nil {
@@ -143,6 +147,25 @@ func (e *edit) markOwner(c *check) {
 
 // markCheck marks a check as dirty. Saving then deletes a file that the check no longer needs.
 func (e *edit) markCheck(id string) { e.dirty.setCheck(id, e.check(id)) }
+
+// mark marks a service or a check as dirty, whether it exists or not.
+func (e *edit) mark(key rowKey) {
+	if key.check != "" {
+		e.markCheck(key.check)
+		return
+	}
+	e.dirty.services[key.instance] = e.service(key.instance)
+}
+
+// addKeys adds the names of the dirty services and checks to a set.
+func (e *edit) addKeys(to rowSet) {
+	for id := range e.dirty.services {
+		to[rowKey{instance: id}] = true
+	}
+	for id := range e.dirty.checks {
+		to[rowKey{check: id}] = true
+	}
+}
 
 func (e *edit) dropCheck(id string) {
 	e.markOwner(e.check(id))

@@ -44,6 +44,10 @@ func (s *Store) TakeOver(services []catalog.ServiceDefinition, checks []catalog.
 		}
 		return nil
 	})
+
+	if err == nil && s.disk != nil {
+		<-s.startSave() // however slow the disk is, because the caller then records that the registrations are adopted
+	}
 	return leftOut, err
 }
 
