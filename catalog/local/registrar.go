@@ -313,11 +313,14 @@ func (r *Registrar) maySyncSoon() bool {
 	return r.agent.HasLeader() || r.syncer.getsThrough(ownWriteTimeout)
 }
 
-// The overlay follows a commit within about 50 ms. These are the limit and the steps of the wait for that.
-const overlayTimeout, overlayPoll = 500 * time.Millisecond, 5 * time.Millisecond
+// overlayTimeout limits the wait for the overlay, which follows a change within about 50 ms.
+const overlayTimeout = 500 * time.Millisecond
 
 // awaitOverlay waits while DNS leaves out an instance of this agent for a change that snap has already. That happens
 // for some seconds after a slow commit. All such exclusions end together, so it watches only one.
+//
+// An exclusion cannot simply lapse when its instance's row changes. An older write may arrive while the failure is still
+// on its way, and would bring a dead instance back. And maintenance that ends before it is committed changes no row.
 func (r *Registrar) awaitOverlay(snap *state.Snapshot) {
 	all := r.overlay.Exclusions()
 	i := slices.IndexFunc(all, func(x state.Exclusion) bool {
@@ -326,8 +329,23 @@ func (r *Registrar) awaitOverlay(snap *state.Snapshot) {
 	if i < 0 {
 		return
 	}
-	for began := time.Now(); slices.Contains(r.overlay.Exclusions(), all[i]) && time.Since(began) < overlayTimeout; {
-		time.Sleep(overlayPoll)
+
+	over := time.NewTimer(overlayTimeout)
+	defer over.Stop()
+
+	for {
+		changed := r.overlay.Changed()
+		if !slices.Contains(r.overlay.Exclusions(), all[i]) {
+			return
+		}
+
+		select {
+		case <-changed:
+		case <-over.C:
+			return
+		case <-r.done:
+			return
+		}
 	}
 }
 

@@ -14,7 +14,7 @@ func TestCallWaitsForItsOutdatedExclusion(t *testing.T) {
 			node        string
 			lasts, want time.Duration
 		}{
-			{"n1", 48 * time.Millisecond, 50 * time.Millisecond},
+			{"n1", 48 * time.Millisecond, 48 * time.Millisecond},
 			{"n1", time.Hour, overlayTimeout},
 			{"n2", time.Hour, 0},
 		} {

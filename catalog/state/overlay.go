@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/health"
+	"muster/catalog/pkg/notify"
 )
 
 // ExclusionKind says why an instance must not be answered.
@@ -45,9 +46,10 @@ type Exclusion struct {
 // A change of the exclusions fires the state's watches, as a commit does. So an instance that fails and recovers every
 // second costs the DNS cache the answers of its own service, and not those of all others.
 type Overlay struct {
-	state *State
-	mu    sync.Mutex // held while rows are derived or the layer changes, so that one goroutine does the work
-	layer atomic.Pointer[layer]
+	state   *State
+	changed notify.Notifier
+	mu      sync.Mutex // held while rows are derived or the layer changes, so that one goroutine does the work
+	layer   atomic.Pointer[layer]
 }
 
 // layer is one set of exclusions. It is immutable.
@@ -100,6 +102,7 @@ func (o *Overlay) Set(exclusions []Exclusion) {
 	o.state.watches.notifyLayer(next.number, changed)
 	o.state.overlaid.Store(after)
 	o.layer.Store(next)
+	o.changed.Notify()
 }
 
 // extends reports whether l begins with the exclusions of another layer.
@@ -107,6 +110,9 @@ func (l *layer) extends(other *layer) bool {
 	n := len(other.exclusions)
 	return len(l.exclusions) >= n && slices.Equal(l.exclusions[:n], other.exclusions)
 }
+
+// Changed returns a channel that is closed when the exclusions may have changed. Call it before you read them.
+func (o *Overlay) Changed() <-chan struct{} { return o.changed.Changed() }
 
 // Committed returns the state's snapshot, without exclusions.
 func (o *Overlay) Committed() *Snapshot { return o.state.Snapshot() }
