@@ -4,11 +4,12 @@
 #   docker build -f contrib/cluster/Dockerfile -t muster .      # from the top of the tree
 #   docker run --rm -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8500:8500 muster   # a server that keeps everything in memory
 #
-# To record the commit in the binary: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
+# To record the commit, and the version of its tag, in the binary: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
 # Other base images: --build-arg GO_IMAGE=... --build-arg BASE_IMAGE=...
 ARG GO_IMAGE=golang:1.26-alpine
 ARG BASE_IMAGE=alpine:3.22
 
+# contrib/package/push-image.sh replaces this stage with the program of a release.
 FROM ${GO_IMAGE} AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,8 +1,18 @@
 #!/usr/bin/env bash
-# Builds the deb and the rpm of a binary. Usage: contrib/package/build.sh MUSTER-BINARY OUT-DIRECTORY
+# Builds the deb and the rpm. Usage: contrib/package/build.sh [MUSTER-BINARY OUT-DIRECTORY]
+# Without arguments, it builds muster from this clone, and writes it and the packages into the clone's directory "out".
 # MUSTER_DISCOVER names an existing muster-discover, which takes minutes to build.
 # MUSTER_NATIVE names the same muster built for this machine, if MUSTER-BINARY is for another processor.
 set -euo pipefail
+
+if [ $# = 0 ]; then
+  cd "$(dirname "$0")/../.."
+  CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o out/muster ./cmd/muster
+  rm -f out/muster_*.deb out/muster-*.rpm # "apt install out/muster_*.deb" must find only one version
+  exec contrib/package/build.sh out/muster out
+fi
+[ $# = 2 ] || { echo "$0: usage: build.sh [MUSTER-BINARY OUT-DIRECTORY]" >&2; exit 1; }
+
 muster=$(realpath "$1")
 native=$(realpath "${MUSTER_NATIVE:-$muster}")
 mkdir -p "$2"

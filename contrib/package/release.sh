@@ -53,7 +53,10 @@ for platform in "${platforms[@]}"; do
     gzip -n >"$tmp/release/muster_${version}_${platform/\//_}.tar.gz"
   if [[ $platform == linux/* ]]; then
     MUSTER_NATIVE=$tmp/$native/muster contrib/package/build.sh "$program" "$tmp/packages/$platform" >/dev/null
-    mv "$tmp/packages/$platform"/*.{deb,rpm} "$tmp/release/"
+    # The packages of a prerelease have a "~" in their names. GitHub would replace it, and SHA256SUMS would not find them.
+    for package in "$tmp/packages/$platform"/*.{deb,rpm}; do
+      mv "$package" "$tmp/release/$(basename "$package" | tr '~' .)"
+    done
     programs+=("$tmp/packages/$platform/muster-discover")
   fi
 done

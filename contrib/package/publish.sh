@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# Creates the release of a pushed tag on GitHub, and attaches the files of release.sh.
+# Usage: contrib/package/publish.sh TAG DIRECTORY REGISTRY
+# GITHUB_SERVER_URL and GITHUB_REPOSITORY (OWNER/NAME) name the repository. It needs gh, which logs in with GH_TOKEN.
+set -euo pipefail
+
+fail() {
+  echo "$0: $1" >&2
+  exit 1
+}
+
+[ $# = 3 ] || fail 'usage: publish.sh TAG DIRECTORY REGISTRY'
+: "${GITHUB_SERVER_URL:?}" "${GITHUB_REPOSITORY:?}"
+tag=$1
+version=${tag#v}
+image=$3/${GITHUB_REPOSITORY,,}:$version
+manual=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$tag/contrib/docs
+cd "$2"
+
+sha256sum --quiet -c SHA256SUMS || fail "the files in $2 do not match their checksums"
+[ -e "muster_${version}_linux_amd64.tar.gz" ] || fail "the files in $2 are not those of $tag"
+
+notes="- [Install]($manual/install.md) the deb, the rpm or an archive.
+- Check your download with \`sha256sum --ignore-missing -c SHA256SUMS\`.
+- The image for amd64 and arm64 is \`$image\`.
+- Before you upgrade a cluster, read [the steps and the notes]($manual/upgrades.md)."
+
+flags=(--repo "$GITHUB_REPOSITORY" --verify-tag --title "muster $version" --notes "$notes")
+if [[ $version == *-* ]]; then
+  flags+=(--prerelease)
+fi
+
+# gh keeps the release a draft until it has uploaded every file.
+gh release create "$tag" "${flags[@]}" ./*
