@@ -26,7 +26,7 @@ const (
 )
 
 // styleOf returns the style for a level. Passing rows are not highlighted.
-func styleOf(l level) style { return [...]style{normal, caution, bad}[l] }
+func styleOf(l level) style { return [...]style{normal, caution, bad, faint}[l] }
 
 // painter renders styles. Without colours it leaves text unchanged.
 type painter [numStyles]*lipgloss.Style
@@ -249,7 +249,7 @@ func formatLatency(seconds float64) string {
 // formatCounts formats the number of instances per level, worst first.
 func formatCounts(counts [numLevels]int) string {
 	var parts []string
-	for l := critical; l >= passing; l-- {
+	for _, l := range byUrgency {
 		if counts[l] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %v", counts[l], l))
 		}

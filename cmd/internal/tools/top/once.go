@@ -48,7 +48,18 @@ type ReportedDNS struct {
 // ReportedHealth counts the instances of a service, or on a node, by health.
 type ReportedHealth struct {
 	Name                       string
-	Passing, Warning, Critical int
+	Passing, Warning, Critical int // Critical includes maintenance, as in the HTTP API
+	Maintenance                int `json:",omitempty"`
+}
+
+func reportHealth(name string, count [numLevels]int) ReportedHealth {
+	return ReportedHealth{
+		Name:        name,
+		Passing:     count[passing],
+		Warning:     count[warning],
+		Critical:    count[critical] + count[maintenance],
+		Maintenance: count[maintenance],
+	}
 }
 
 // Once reads the catalog, takes two samples an interval apart, and returns the resulting model.
@@ -88,15 +99,12 @@ func (m *Model) Print(w io.Writer) {
 	fmt.Fprintln(w)
 	var rows [][]string
 	for _, s := range m.serviceRows {
-		rows = append(rows, m.serviceCells(s)[:len(printColumns)])
+		rows = append(rows, m.countCells(s))
 	}
-	for _, line := range table(printColumns, rows, 0) {
+	for _, line := range table(m.countColumns(), rows, 0) {
 		fmt.Fprintln(w, line)
 	}
 }
-
-// printColumns leaves out CHANGED, which only a live view knows.
-var printColumns = serviceColumns[:4]
 
 // Report returns the header's data and all services.
 func (m *Model) Report() *Report {
@@ -126,10 +134,10 @@ func (m *Model) Report() *Report {
 		}
 	}
 	for _, s := range m.serviceRows {
-		r.Services = append(r.Services, ReportedHealth{s.name, s.count[passing], s.count[warning], s.count[critical]})
+		r.Services = append(r.Services, reportHealth(s.name, s.count))
 	}
 	for _, n := range m.cluster.failingNodes() {
-		r.FailingNodes = append(r.FailingNodes, ReportedHealth{n.name, n.count[passing], n.count[warning], n.count[critical]})
+		r.FailingNodes = append(r.FailingNodes, reportHealth(n.name, n.count))
 	}
 	return r
 }

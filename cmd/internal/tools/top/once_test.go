@@ -98,3 +98,13 @@ func TestOnceWithoutAgent(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// A script that reads only Critical must still learn that a held service has no instance in DNS.
+func TestReportCountsMaintenanceAsCritical(t *testing.T) {
+	got := reportHealth("web", [numLevels]int{passing: 4, critical: 1, maintenance: 2})
+
+	want := ReportedHealth{Name: "web", Passing: 4, Critical: 3, Maintenance: 2}
+	if got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}

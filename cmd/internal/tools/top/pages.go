@@ -12,10 +12,7 @@ import (
 const cursorMark = "> "
 
 var (
-	serviceColumns = []column{
-		{heading: "SERVICE", minWidth: 12, fill: true}, {heading: "PASS", right: true, drop: 3}, {heading: "WARN", right: true, drop: 2},
-		{heading: "CRIT", right: true, drop: 1}, {heading: "CHANGED", right: true, drop: 4},
-	}
+	changedColumn   = column{heading: "CHANGED", right: true, drop: 5}
 	instanceColumns = []column{
 		{heading: "STATUS"}, {heading: "INSTANCE", minWidth: 10, fill: true}, {heading: "NODE", minWidth: 8, maxWidth: 30, drop: 1},
 		{heading: "ADDRESS", minWidth: 8, maxWidth: 40, drop: 2}, {heading: "CHANGED", right: true, drop: 3},
@@ -59,13 +56,30 @@ func (m *Model) serviceLines(height int) []string {
 	from, to := m.services.window(len(m.serviceRows), height)
 	var cells [][]string
 	for _, s := range m.serviceRows[from:to] {
-		cells = append(cells, m.serviceCells(s))
+		cells = append(cells, append(m.countCells(s), m.ago(s.changeTime)))
 	}
-	return append([]string{m.titleLine(text, health)}, m.list(serviceColumns, cells, m.services.cursor-from, func(i int) style { return styleOf(m.serviceRows[from+i].level()) })...)
+	return append([]string{m.titleLine(text, health)}, m.list(append(m.countColumns(), changedColumn), cells, m.services.cursor-from, func(i int) style { return styleOf(m.serviceRows[from+i].level()) })...)
 }
 
-func (m *Model) serviceCells(s *service) []string {
-	return []string{terminal.OneLine(s.name), strconv.Itoa(s.count[passing]), strconv.Itoa(s.count[warning]), strconv.Itoa(s.count[critical]), m.ago(s.changeTime)}
+// countColumns returns the columns of a service's name and counts. MAINT is there only while an instance is in maintenance.
+func (m *Model) countColumns() []column {
+	columns := []column{
+		{heading: "SERVICE", minWidth: 12, fill: true}, {heading: "PASS", right: true, drop: 4},
+		{heading: "WARN", right: true, drop: 3}, {heading: "CRIT", right: true, drop: 1},
+	}
+	if m.cluster.count[maintenance] > 0 {
+		columns = append(columns, column{heading: "MAINT", right: true, drop: 2})
+	}
+	return columns
+}
+
+// countCells returns a service's cells for countColumns.
+func (m *Model) countCells(s *service) []string {
+	cells := []string{terminal.OneLine(s.name), strconv.Itoa(s.count[passing]), strconv.Itoa(s.count[warning]), strconv.Itoa(s.count[critical])}
+	if m.cluster.count[maintenance] > 0 {
+		cells = append(cells, strconv.Itoa(s.count[maintenance]))
+	}
+	return cells
 }
 
 // list draws the column headings and the visible rows of a list.

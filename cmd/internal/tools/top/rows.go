@@ -8,20 +8,33 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 )
 
-// level is the severity of a status.
+// level is a status. An instance has the highest level of its checks, so maintenance hides a failure: whoever works on
+// an instance may stop it.
 type level int
 
 const (
 	passing level = iota
 	warning
 	critical
+	maintenance
 	numLevels
 )
 
-func (l level) String() string { return [...]string{"passing", "warning", "critical"}[l] }
+func (l level) String() string {
+	return [...]string{"passing", "warning", "critical", "maintenance"}[l]
+}
+
+// byUrgency has the levels in the order in which lists show them.
+var byUrgency = []level{critical, warning, maintenance, passing}
+
+// urgentFirst orders two levels as byUrgency does.
+func urgentFirst(a, b level) int {
+	return cmp.Compare(slices.Index(byUrgency, a), slices.Index(byUrgency, b))
+}
 
 // levelOf parses a status. An unknown one counts as critical.
 func levelOf(status string) level {
@@ -83,7 +96,7 @@ type service struct {
 func (s *service) key() string { return fold(s.name) }
 
 func (s *service) level() level {
-	for l := critical; l > passing; l-- {
+	for _, l := range byUrgency {
 		if s.count[l] > 0 {
 			return l
 		}
@@ -91,8 +104,15 @@ func (s *service) level() level {
 	return passing
 }
 
-// share returns the part of the service's instances that have a level.
-func (s *service) share(l level) float64 { return float64(s.count[l]) / float64(len(s.instances)) }
+// share returns the part of the service's instances that have a level. Those in maintenance do not count, so a service
+// whose other instances are all critical ranks as down.
+func (s *service) share(l level) float64 {
+	inService := len(s.instances) - s.count[maintenance]
+	if inService == 0 {
+		return 0
+	}
+	return float64(s.count[l]) / float64(inService)
+}
 
 // check is a health check of a node or of an instance.
 type check struct {
@@ -110,7 +130,14 @@ func (c *check) label() string {
 }
 
 func checkOf(row *api.HealthCheck) *check {
-	return &check{id: row.CheckID, name: row.Name, output: row.Output, serviceID: row.ServiceID, level: levelOf(row.Status), index: row.ModifyIndex}
+	c := &check{id: row.CheckID, name: row.Name, output: row.Output, serviceID: row.ServiceID, level: levelOf(row.Status), index: row.ModifyIndex}
+
+	origin := catalog.OriginOfCheck(row.CheckID, row.ServiceID)
+	if origin == catalog.FromMaintenance || origin == catalog.FromHold {
+		c.level = maintenance
+		c.output = cmp.Or(row.Notes, row.Output) // the notes have the reason
+	}
+	return c
 }
 
 // worst returns the worst level among from and checks.
@@ -139,7 +166,7 @@ func newestFirst(a, b changeTime) int {
 }
 
 // sorted returns the services that pass the filters, by the harm to their users: the share of critical instances, then
-// the share of those in warning. So services without a healthy instance come first.
+// the share of those in warning. So services that are down come first. Those in maintenance follow all that fail.
 func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 	out := make([]*service, 0, len(c.services))
 	for _, s := range c.services {
@@ -149,7 +176,7 @@ func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 	}
 	slices.SortFunc(out, func(a, b *service) int {
 		return cmp.Or(cmp.Compare(b.share(critical), a.share(critical)), cmp.Compare(b.share(warning), a.share(warning)),
-			newestFirst(a.changeTime, b.changeTime), strings.Compare(a.name, b.name))
+			urgentFirst(a.level(), b.level()), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.name, b.name))
 	})
 	return out
 }
@@ -180,7 +207,7 @@ func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
 		}
 	}
 	slices.SortFunc(out, func(a, b *instance) int {
-		return cmp.Or(cmp.Compare(b.level, a.level), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
+		return cmp.Or(urgentFirst(a.level, b.level), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
 	})
 	return out
 }

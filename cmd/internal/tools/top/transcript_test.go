@@ -91,10 +91,12 @@ func (p *player) frame() []string {
 	return lines
 }
 
-// step runs one line. Underscores in its words stand for spaces.
+// step runs one line. Underscores in its words stand for spaces, except in the ID of a built-in check.
 func (p *player) step(command string, words []string, line string) {
 	for i := range words {
-		words[i] = strings.ReplaceAll(words[i], "_", " ")
+		if !strings.Contains(words[i], "/_") {
+			words[i] = strings.ReplaceAll(words[i], "_", " ")
+		}
 	}
 	p.index++
 	switch command {
