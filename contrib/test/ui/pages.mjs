@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Agent, eventually } from "./agent.mjs";
 
-const row = (view, text) => view.locator("table.list tbody tr[data-key]", { has: view.getByRole("link", { name: text, exact: true }) });
+export const row = (view, text) => view.locator("table.list tbody tr[data-key]", { has: view.getByRole("link", { name: text, exact: true }) });
 const shownText = (view, text) => view.getByText(text).first().waitFor();
 
 // visit opens a deep link, and waits until the catalog is loaded and a page is rendered.

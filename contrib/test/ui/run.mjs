@@ -1,5 +1,5 @@
 // Runs all steps in order against new agents. MUSTER names the binary. SHOTS=1 updates the screenshots
-// in contrib/docs/ui. ONLY=TEXT runs only the steps whose names contain the text.
+// in contrib/docs/ui. ONLY=REGEXP runs only the steps whose names match.
 
 import { mkdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -12,6 +12,7 @@ import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
 import { steps as operate } from "./operate.mjs";
 import * as outage from "./outage.mjs";
+import { steps as paged } from "./paged.mjs";
 import { steps as pages } from "./pages.mjs";
 import { checkTimings, steps as scale } from "./scale.mjs";
 import { steps as timeline } from "./timeline.mjs";
@@ -22,12 +23,14 @@ const measurements = {};
 let failed = 0;
 
 async function run(browser, steps, context, tolerated) {
-  for (const [name, step] of Object.entries(steps).filter(([n]) => n.includes(process.env.ONLY ?? ""))) {
+  for (const [name, step] of Object.entries(steps).filter(([n]) => n.match(process.env.ONLY ?? ""))) {
     const start = performance.now();
     const { view, errors, close } = await page(browser);
     const shot = (file) => view.screenshot({ path: `${screenshots}${file}.png` });
+    // look saves a picture that the manual does not use, for whoever changes the page.
+    const look = (file) => view.screenshot({ path: fileURLToPath(new URL(`out/${file}.png`, import.meta.url)) });
     try {
-      await step({ view, shot, measurements, ...context });
+      await step({ view, shot, look, measurements, ...context });
       const unexpected = errors.filter((c) => !tolerated?.test(c));
       if (unexpected.length) throw new Error(`the browser reports errors:\n${unexpected.join("\n")}`);
       console.log(`ok: ${name} (${Math.round(performance.now() - start)} ms)`);
@@ -59,6 +62,9 @@ try {
   const ofReadme = await Agent.start("127.61.7.9", await example.config("127.61.7.9"));
   agents.push(ofReadme);
   await run(browser, example.steps, { agent: ofReadme });
+  const inTrouble = await Agent.start("127.61.7.10", { node_name: "web1" });
+  agents.push(inTrouble);
+  await run(browser, paged, { agent: inTrouble });
   const cluster = await outage.start();
   agents.push(...cluster);
   await run(browser, outage.steps, { cluster }, expected);

@@ -1,7 +1,7 @@
 // The page's copy of the catalog. It is loaded once and then updated from the change stream.
 
 import { retryDelay, get, sleep } from "./api.js";
-import { healthOf, statusOf, worse } from "./health.js";
+import { healthOf, moreUrgent, statusOf, worse } from "./health.js";
 import { coalesce } from "./dom.js";
 import { Stream } from "./stream.js";
 
@@ -200,7 +200,7 @@ export class Catalog extends EventTarget {
   }
 
   // services returns all services by lower-case name: {name, status, counts, tags, instances, cause}. cause is the
-  // worst check, and undefined if all pass.
+  // most urgent check, and undefined if all pass.
   services() {
     const found = new Map();
     for (const node of this.nodes.values()) {
@@ -211,7 +211,7 @@ export class Catalog extends EventTarget {
         if (!s) found.set(key, s = { name: i.service, counts: { passing: 0, warning: 0, critical: 0, maintenance: 0 }, tags: new Set(), instances: [] });
         const cause = worse(causes.get(""), causes.get(i.id)), status = cause ? statusOf(cause) : "passing";
         s.counts[status]++;
-        s.cause = worse(s.cause, cause);
+        s.cause = moreUrgent(s.cause, cause);
         for (const t of i.tags) s.tags.add(t);
         s.instances.push({ ...i, status, at: i.address || node.row.Address });
       }

@@ -31,6 +31,16 @@ export function checkList(app, checks, known) {
   }));
 }
 
+// tagCheckList shows the checks of an instance's tag rules, as the agent's explanation of a name has them.
+export function tagCheckList(tagChecks) {
+  return h("ul", { class: "checks tag-checks" }, tagChecks.map(({ Tag, Check }) =>
+    h("li", { class: "check", key: Tag },
+      h("p", { class: "line" }, badge(Check.Status), h("strong", null, `tag ${Tag}`)),
+      Check.Output && h("pre", null, Check.Output),
+      h("p", { class: "dim" }, `${Check.Status} `, time(Check.Since, Check.OrBefore ? "atLeast" : "for"),
+        ". This check decides only about the tag."))));
+}
+
 // stateLine says what a check's own agent knows. The line stays while the two statuses differ briefly, so the page does not jump.
 function stateLine(app, check, now) {
   const agrees = now.Status === check.Status;

@@ -22,21 +22,28 @@ export function worse(a, b) {
 // healthyOf returns the number of instances that pass or warn. Only the agent decides which are in DNS; see dnsNote.
 export function healthyOf(counts) { return counts.passing + counts.warning; }
 
-// healthOf rates a service by its checks. It is critical if no instance is healthy, and a warning if some instance
-// is critical or warns.
+// healthOf rates a service by the numbers of its instances in each status. With a critical instance, it is "degraded"
+// while another is healthy, and otherwise critical. Maintenance is somebody's decision, so it never counts as a failure.
 export function healthOf(counts) {
-  if (healthyOf(counts) === 0 && counts.critical + counts.maintenance > 0) return "critical";
-  if (counts.critical + counts.warning > 0) return "warning";
+  if (counts.critical > 0) return healthyOf(counts) > 0 ? "degraded" : "critical";
+  if (counts.warning > 0) return "warning";
   return counts.maintenance > 0 ? "maintenance" : "passing";
 }
 
 const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
-const urgency = ["passing", "maintenance", "warning", "critical"];
+const urgency = ["passing", "maintenance", "warning", "degraded", "critical"];
 
-// byUrgency sorts services without a healthy instance first, then those with some trouble.
+// byUrgency sorts the services that are down first, then those with some trouble.
 export function byUrgency(a, b) {
   return urgency.indexOf(b.status) - urgency.indexOf(a.status) || compare(a.name, b.name);
+}
+
+// moreUrgent is like worse, for the checks of different instances: the failure of one matters more than the maintenance
+// of another.
+export function moreUrgent(a, b) {
+  if (!a || !b) return a ?? b;
+  return urgency.indexOf(statusOf(b)) > urgency.indexOf(statusOf(a)) ? b : a;
 }
 
 // dnsNote returns what the agent's explanation of an instance adds to its status, as {short, why}. It returns null if the
@@ -105,6 +112,22 @@ export function shorten(line, length) {
   if (line.length <= length) return line;
   const cause = line.slice(line.lastIndexOf(": ") + 1).trim();
   return cause.length < length - 10 ? `${line.slice(0, length - cause.length - 2)}… ${cause}` : line;
+}
+
+const probeLine = /^(?:HTTP [A-Z]+|TCP connect|TCP\+TLS connect|UDP) (?:https?:\/\/(?:[^/@\s]*@)?)?([^/?\s]+)\S*: (.+)/;
+const socketError = /^(?:dial|read|write) (?:tcp|udp)\S* \S+: (?:(?:connect|read|write): )?/;
+const maxCause = 40; // characters
+
+// gist says briefly why a check fails. Of a probe's line it keeps the cause and the address, and drops the URL's path
+// and the response's body: "503 Service Unavailable at 10.0.0.7:8080". It shortens any other line to about length.
+export function gist(line, length) {
+  const found = probeLine.exec(line);
+  if (!found) return shorten(line, length);
+
+  const [, target, result] = found;
+  const cause = result.replace(/\.? Output:.*/, "").replace(socketError, "");
+  const brief = cause.length > maxCause ? `${cause.slice(0, maxCause - 1)}…` : cause;
+  return `${brief} at ${target}`;
 }
 
 // milliseconds formats a number of seconds as milliseconds.

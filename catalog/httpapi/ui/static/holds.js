@@ -17,7 +17,7 @@ export class Holds {
     this.element.hidden = holds.length === 0;
     redraw(this.element, holds.length > 0 && h("details", { class: "history holds", open: true },
       h("summary", null, `${holds.length} maintenance ${holds.length === 1 ? "hold" : "holds"}`),
-      table("Holds", ["Hold on", "Reason", ["Until", "wide"], "Action"], holds.map((hold) => [hold.ID, hold.Reason, hold.Until ? new Date(hold.Until).toLocaleString() : "no end",
+      table("Holds", ["Hold on", ["Reason", "wide"], ["Until", "wide"], "Action"], holds.map((hold) => [hold.ID, hold.Reason, hold.Until ? new Date(hold.Until).toLocaleString() : "no end",
         h("button", { type: "button", class: "write", disabled: !access.writable, click: () => lift(hold) }, "Lift")]))));
   }
 

@@ -64,12 +64,17 @@ function explanation(app, e) {
   ];
 }
 
+function tagCheckLine({ Tag, Check }) {
+  return h("p", { class: "against" }, badge(Check.Status), ` check of the tag ${Tag}`, Check.Output && h("span", { class: "dim" }, ` ${Check.Output}`));
+}
+
 function lookupDetails(app, n) {
   const rows = n.Considered.map((i) => [
     i.In ? badge("passing", "in") : badge("critical", "out"),
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : h("a", { href: app.link("nodes", i.Node) }, i.Node),
     [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
-      i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${c.Output}`)))],
+      i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${c.Output}`))),
+      (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
     i.Node, address(i.Addresses[0] ?? "", i.Port), i.Weight === null ? "" : String(i.Weight),
   ]);
   return h("div", { class: "looked" },

@@ -5,7 +5,7 @@ import { badge, facts, h, instanceID, redraw, tags, coalesce } from "./dom.js";
 import { address, dnsNote, matches, order, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
-import { checkList, checkStates } from "./checks.js";
+import { checkList, checkStates, tagCheckList } from "./checks.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
 import { sourceOf, sourceText } from "./sources.js";
@@ -14,14 +14,16 @@ import { toolbar } from "./toolbar.js";
 import { hotspotLine } from "./trouble.js";
 
 const maxExplained = 1000; // instances; the explanation of a larger service takes megabytes
+const tagCheckRefreshMs = 5000; // the catalog has no row for the check of a tag rule, so no event says that it has changed
 
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
   let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map(), notes = new Map();
+  let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
-    columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Node", class: "wide" }, { title: "Address", class: "wide" }],
+    columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Node", class: "wide" }, { title: "Address", class: "wide address" }],
     cells: (i) => [
       instanceID("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i.id),
       [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)], i.node, address(i.at, i.port),
@@ -50,7 +52,9 @@ export function servicePage(app, route) {
     shown = key;
     if (!chosen) drawn = "";
     if (!chosen) return redraw(pane, h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
-    const checks = app.catalog.checksOf(chosen.node, chosen.id), fingerprint = JSON.stringify([chosen, details, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
+    const checks = app.catalog.checksOf(chosen.node, chosen.id);
+    const ofTags = tagChecks.get(key);
+    const fingerprint = JSON.stringify([chosen, details, ofTags, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
     redraw(pane,
@@ -59,6 +63,7 @@ export function servicePage(app, route) {
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
       checkList(app, checks, known),
+      ofTags && [h("h3", null, "Checks of tag rules"), tagCheckList(ofTags)],
       maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)));
   }
 
@@ -79,20 +84,25 @@ export function servicePage(app, route) {
     } catch (error) { app.showError("instance", error); }
   });
 
-  // explain asks the agent where a guard or a setting overrides the statuses.
+  // explain asks the agent where a guard or a setting overrides the statuses, and what the checks of tag rules say.
   const explain = coalesce(500, async () => {
     const asks = !datacenter && validInDNS(name) && rows.length <= maxExplained && rows.length > 0;
     // DNS may be off, or the token may not read all instances. "What does DNS answer?" then shows the error.
     const e = asks ? await get(`/v1/dns/explain?${question(app, name)}`).catch(() => null) : null;
-    const before = JSON.stringify([...notes]);
-    notes = new Map((e?.Names[0]?.Considered ?? []).map((i) => [`${i.Node}/${i.ID}`, dnsNote(i)]).filter(([, note]) => note));
-    if (JSON.stringify([...notes]) !== before) show();
+    const considered = e?.Names[0]?.Considered ?? [];
+    const before = JSON.stringify([...notes, ...tagChecks]);
+    notes = new Map(considered.map((i) => [`${i.Node}/${i.ID}`, dnsNote(i)]).filter(([, note]) => note));
+    tagChecks = new Map(considered.filter((i) => i.TagChecks).map((i) => [`${i.Node}/${i.ID}`, i.TagChecks]));
+    if (JSON.stringify([...notes, ...tagChecks]) !== before) show();
   });
+  const timer = setInterval(() => {
+    if (tagChecks.has(shown) && !document.hidden) explain();
+  }, tagCheckRefreshMs);
 
   show();
   explain();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); timeline.close(); },
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); },
     element: h("section", { class: "stack" }, heading, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
@@ -113,10 +123,18 @@ function question(app, name) {
   return new URLSearchParams({ name: datacenter ? `${name}.service.${datacenter}.${app.domain}` : name, type: "SRV" });
 }
 
+// troubleCount says how many instances are critical, and how many are in maintenance.
+function troubleCount({ counts, instances }) {
+  return [
+    counts.critical > 0 && h("strong", { class: "bad" }, `${counts.critical} of ${instances.length} critical`),
+    counts.maintenance > 0 && h("span", { class: "dim" }, `${counts.maintenance} of ${instances.length} in maintenance`),
+  ];
+}
+
 function head(app, name, service) {
   return [
     h("h1", null, h("a", { href: app.link("services") }, "Services"), h("span", { class: "dim" }, " / "), service?.name ?? name),
-    service && badge(service.status), service && bar(service),
+    service && badge(service.status), service && bar(service), service && troubleCount(service),
     validInDNS(name) ? h("a", { class: "button", href: `#/query?${question(app, name)}` }, "What does DNS answer?")
       : h("p", { class: "dim" }, "This name is not valid in DNS. Programs can find the service over HTTP."),
   ];

@@ -27,8 +27,11 @@ export function servicesPage(app, route) {
     redraw(first, firstService(services), hotspotLine(app, all.flatMap((s) => s.instances)));
     const { words, failing } = tools;
     const wanted = all.filter((s) => (!failing || s.status !== "passing") && (!words || matches(words, [s.name, ...s.tags, ...s.instances.map((i) => i.node)]))).sort(byUrgency);
-    const down = all.filter((s) => s.status === "critical").length;
-    tools.setCount(`${wanted.length} of ${all.length} services${down ? `, ${down} without a healthy instance` : ""}`);
+    const unanswered = all.filter((s) => healthyOf(s.counts) === 0);
+    const down = unanswered.filter((s) => s.status === "critical").length;
+    const held = unanswered.length - down;
+    const counts = [`${wanted.length} of ${all.length} services`, down && `${down} without a healthy instance`, held && `${held} in maintenance`];
+    tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
   }
   show();

@@ -1,7 +1,9 @@
 // Turns the events of the timeline into spans of health. It does not depend on the DOM.
 //
 // A span is {from, to, status, why}, with times in ms. Its status is a health status, "absent" (not registered) or
-// "unknown".
+// "unknown". A whole service can also be "degraded".
+
+import { healthOf, healthyOf } from "./health.js";
 
 // subjectKey identifies an instance, or a node if id is empty.
 export function subjectKey(node, id) { return JSON.stringify([node.toLowerCase(), id]); }
@@ -71,31 +73,49 @@ function paint(spans, from, to, status, why = "") {
   return out;
 }
 
-// serviceSpans sums up the rows of one service: passing while some instance was healthy, and critical during an outage.
+// serviceSpans sums up the rows of one service. It rates each moment as the page's heading rates the present.
 export function serviceSpans(history, rows, from, to) {
-  const all = rows.flatMap((r) => r.spans), ends = Date.parse(history.Ends);
-  let spans = [{ from, to, status: rows.length ? "absent" : "unknown", why: "" }];
-  const layer = (status, intervals) => { for (const [a, b] of union(intervals)) spans = paint(spans, a, b, status); };
-  const during = (...statuses) => all.filter((s) => statuses.includes(s.status)).map((s) => [s.from, s.to]);
-  layer("critical", during("critical", "maintenance"));
-  layer("unknown", during("unknown"));
-  layer("passing", during("passing", "warning"));
-  layer("critical", history.Events.filter((e) => e.Kind === "service" && e.Action === "no healthy instance").map((e) => [Date.parse(e.Time), e.Until ? Date.parse(e.Until) : ends]));
+  const outages = history.Events.filter((e) => e.Kind === "service" && e.Action === "no healthy instance")
+    .map((e) => ({ from: Date.parse(e.Time), to: Date.parse(e.Until ?? history.Ends), status: "outage" }));
+  const changes = [...rows.flatMap((r) => r.spans), ...outages]
+    .flatMap((s) => [{ at: s.from, status: s.status, by: 1 }, { at: s.to, status: s.status, by: -1 }])
+    .sort((a, b) => a.at - b.at);
+
+  const counts = { passing: 0, warning: 0, critical: 0, maintenance: 0, absent: 0, unknown: 0, outage: 0 };
+  const spans = [];
+  const extend = (until) => {
+    const last = spans.at(-1);
+    const start = last?.to ?? from;
+    if (until <= start) return;
+
+    const status = serviceStatus(counts);
+    if (last?.status === status) last.to = until;
+    else spans.push({ from: start, to: until, status, why: "" });
+  };
+
+  for (const change of changes) {
+    extend(Math.min(change.at, to));
+    counts[change.status] += change.by;
+  }
+  extend(to);
   return spans;
 }
 
-function union(intervals) {
-  const out = [];
-  for (const [from, to] of intervals.sort((a, b) => a[0] - b[0])) {
-    if (from <= out.at(-1)?.[1]) out.at(-1)[1] = Math.max(out.at(-1)[1], to);
-    else out.push([from, to]);
-  }
-  return out;
+// serviceStatus rates one moment by the number of rows in each status. counts.outage is above 0 if the servers have
+// recorded that no instance was healthy. They also record that while all instances are in maintenance.
+function serviceStatus(counts) {
+  const inMaintenance = counts.maintenance > 0 && healthyOf(counts) + counts.critical + counts.unknown === 0;
+  if (inMaintenance) return "maintenance";
+  if (counts.outage > 0) return "critical";
+  if (healthyOf(counts) > 0) return healthOf(counts);
+  if (counts.unknown > 0) return "unknown";
+  if (counts.critical > 0) return "critical";
+  return counts.absent > 0 ? "absent" : "unknown";
 }
 
 // totals returns the time in ms that the spans spend in each status.
 export function totals(spans) {
-  const sums = { critical: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
+  const sums = { critical: 0, degraded: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
   for (const s of spans) sums[s.status] += s.to - s.from;
   return sums;
 }

@@ -2,7 +2,7 @@
 
 import { checkStates } from "./checks.js";
 import { h, time, coalesce } from "./dom.js";
-import { hotspots, shorten, statusOf } from "./health.js";
+import { gist, hotspots, statusOf } from "./health.js";
 
 // Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
 // own checks.
@@ -42,7 +42,10 @@ const shownOutput = 56; // characters that fit into two lines of the list, besid
 export function worstCheck(check, since) {
   if (!check) return "";
   const at = since.of(check);
-  return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${firstLine(check)}` }, h("strong", null, check.Node), `: ${shorten(firstLine(check), shownOutput)}`, at && [" · ", time(at, "for")]);
+  const line = firstLine(check);
+  const text = statusOf(check) === "maintenance" ? `in maintenance: ${line}` : gist(line, shownOutput);
+  return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${line}` },
+    h("strong", null, check.Node), `: ${text}`, at && [" · ", time(at, "for")]);
 }
 
 // hotspotLine names the nodes on which failures gather, or returns nothing.

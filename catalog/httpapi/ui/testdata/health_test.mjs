@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
-const { address, ago, byUrgency, dnsNote, duration, healthOf, healthyOf, matches, milliseconds, order, roundTrip, shorten, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
+const { address, ago, byUrgency, dnsNote, duration, gist, healthOf, healthyOf, matches, milliseconds, moreUrgent, order, roundTrip, shorten, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
 
 assert.equal(worst([]), "passing");
 assert.equal(worst(["passing", "critical", "warning"]), "critical");
@@ -17,6 +17,15 @@ for (const [text, want] of [["80.176451ms", "80 ms"], ["312.5µs", "0.31 ms"], [
 assert.equal(shorten('HTTP GET http://127.0.0.1:8080/: Get "http://127.0.0.1:8080/": dial tcp 127.0.0.1:8080: connect: connection refused', 52),
   "HTTP GET http://127.0.0.1:8080/:… connection refused");
 assert.equal(shorten("dial: refused", 52), "dial: refused");
+
+for (const [line, want] of [
+  ['HTTP GET http://10.0.0.7:8080/health/ready: 503 Service Unavailable Output: {"db": "down"}', "503 Service Unavailable at 10.0.0.7:8080"],
+  ["HTTP GET https://user:xxxxx@[fd00::7]:8443?deep: 200 OK is not expected. Output:", "200 OK is not expected at [fd00::7]:8443"],
+  ["HTTP GET http://10.0.0.7:8080/: dial tcp 10.0.0.7:8080: connect: connection refused", "connection refused at 10.0.0.7:8080"],
+  ["TCP connect db:5432: dial tcp 10.0.0.9:5432: i/o timeout", "i/o timeout at db:5432"],
+  ['TCP connect db:6379: closed without an answer that matches "role: master"', "closed without an answer that matches \"… at db:6379"],
+  ["disk /var: 98 % full", "disk /var: 98 % full"],
+]) assert.equal(gist(line, 56), want);
 
 assert.equal(address("10.0.0.1", 80), "10.0.0.1:80");
 assert.equal(address("fe80::1", 80), "[fe80::1]:80");
@@ -38,21 +47,25 @@ assert.equal(milliseconds(0.0004), "0.40 ms");
 assert.equal(milliseconds(0.087), "87.0 ms");
 assert.equal(milliseconds(null), "");
 
-// A service is rated by its DNS answers.
+// A service is rated by its instances.
 const counts = (passing, warning, critical, maintenance) => ({ passing, warning, critical, maintenance });
-for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(2, 0, 1, 0), "warning"], [counts(0, 1, 0, 0), "warning"], [counts(2, 0, 0, 1), "maintenance"],
-  [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "critical"], [counts(0, 1, 2, 0), "warning"], [counts(0, 0, 0, 0), "passing"]]) {
+for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(1, 0, 3, 0), "degraded"], [counts(0, 1, 0, 0), "warning"], [counts(2, 0, 0, 1), "maintenance"],
+  [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "maintenance"], [counts(0, 0, 1, 1), "critical"], [counts(0, 1, 2, 0), "degraded"], [counts(0, 0, 0, 0), "passing"]]) {
   assert.equal(healthOf(given), want, JSON.stringify(given));
 }
 assert.equal(healthyOf(counts(2, 1, 4, 8)), 3);
-assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"]].map(([name, status]) => ({ name, status })).sort(byUrgency).map((s) => `${s.name} ${s.status}`),
-  ["c critical", "a warning", "b warning", "d maintenance", "a passing"]);
+assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"], ["e", "degraded"]].map(([name, status]) => ({ name, status })).sort(byUrgency).map((s) => `${s.name} ${s.status}`),
+  ["c critical", "e degraded", "a warning", "b warning", "d maintenance", "a passing"]);
 
 const warns = { CheckID: "w", Status: "warning" }, fails = { CheckID: "f", Status: "critical" };
 assert.equal(worse(warns, fails), fails);
 assert.equal(worse(fails, warns), fails);
 assert.equal(worse(undefined, warns), warns);
 assert.equal(worse(undefined, undefined), undefined);
+
+const held = { CheckID: "_service_maintenance:_hold:a", Status: "critical" };
+assert.equal(moreUrgent(held, fails), fails);
+assert.equal(moreUrgent(undefined, held), held);
 
 assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s * 1000)), ["0 s", "59 s", "1 min", "59 min", "1 h", "47 h", "2 days", "0 s"]);
 
