@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
+	"muster/catalog/state"
 )
 
 func TestCopies(t *testing.T) {
@@ -82,6 +83,40 @@ func TestARevokedHostIsTold(t *testing.T) {
 			RefusalWatch{Renewer: c.renewer(h), KeyFile: h.cfg.KeyFile, Node: unserved{}, Refusal: &refusal}.Run(ctx)
 			if c.refused(refusal.Err(), row.want); refusal.Revoked() != row.leaves {
 				t.Errorf("%s: it leaves: %t", name, refusal.Revoked())
+			}
+		})
+	}
+}
+
+func TestAClientWithoutFeedAsksOnlyWithReason(t *testing.T) {
+	for name, row := range map[string]struct {
+		tried    []string // by its feed
+		rejected bool
+		asks     bool
+	}{
+		"its server is silent":             {tried: []string{serverAddr}},
+		"its server rejects it":            {tried: []string{serverAddr}, rejected: true, asks: true},
+		"its feed does not try the server": {tried: []string{"10.0.0.9:8300"}, asks: true},
+		"its feed knows no server":         {asks: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			h := must(c.enroll("web1", c.founding.Clients))
+			must(c.enroll("web1", c.invite(enrolment.Invitation{Role: enrolment.Client, Node: "web1", MaxUses: 1})))
+
+			renewer := c.renewer(h)
+			renewer.cfg.Node = fakeNode{cluster: c, own: state.New(), servers: row.tried}
+			watch := RefusalWatch{
+				Renewer: renewer, KeyFile: h.cfg.KeyFile, Node: unserved{}, Refusal: new(Refusal),
+				FeedRejected: func() bool { return row.rejected },
+			}
+
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			watch.Run(ctx)
+
+			if got := watch.Refusal.Revoked(); got != row.asks {
+				t.Errorf("%s: it has learned of its revocation: %t, want %t", name, got, row.asks)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,8 @@ type RefusalWatch struct {
 	KeyFile string
 	Node    Follower
 	Refusal *Refusal // receives the servers' reason, and nil when they serve this host again
+	// FeedRejected reports whether a server has lately rejected this client's feed. It is nil on a server.
+	FeedRejected func() bool
 }
 
 // Follower is an agent that gets the catalog from servers.
@@ -64,14 +67,14 @@ const (
 	revokedAnswers = 3
 )
 
-// Run asks a server whenever there is a stranger, until ctx ends or the revocation is certain.
+// Run asks a server whenever one may refuse this host, until ctx ends or the revocation is certain.
 func (w RefusalWatch) Run(ctx context.Context) {
 	backoff, next := wait.Backoff{Min: refusalInterval, Max: 30 * time.Second}, time.Now().Add(2*refusalInterval)
 	for revoked := 0; wait.Sleep(ctx, refusalInterval) == nil; {
 		if w.Node.IsServed() && revoked == 0 {
 			w.refuse(nil)
 		}
-		servers := w.Node.Strangers()
+		servers := w.mayRefuse()
 		if len(servers) == 0 {
 			backoff.Reset()
 		}
@@ -94,6 +97,24 @@ func (w RefusalWatch) Run(ctx context.Context) {
 		}
 		next = time.Now().Add(backoff.Next())
 	}
+}
+
+// mayRefuse returns the servers that are worth asking.
+//
+// A renewal costs a server more than the connection of a feed. When the servers pause, all clients lose their feeds. If
+// each asked why, the servers would wake up to a renewal for every host, just when all connect again. A client without a
+// feed tries its servers in turn anyway. So it asks those only after one has rejected it.
+//
+// It does not try servers of another lineage, or those that its copy lacks. They may be the only ones that know of its
+// revocation, so it always asks them.
+func (w RefusalWatch) mayRefuse() []string {
+	strangers := w.Node.Strangers()
+	if len(strangers) == 0 || w.FeedRejected == nil || w.FeedRejected() {
+		return strangers
+	}
+
+	tried := w.Renewer.cfg.Node.ServerAddrs()
+	return slices.DeleteFunc(strangers, func(addr string) bool { return slices.Contains(tried, addr) })
 }
 
 func (w RefusalWatch) refuse(err error) { w.Refusal.Set(err, w.Renewer.cfg.Logger) }

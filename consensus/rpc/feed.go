@@ -41,6 +41,7 @@ type feedClient struct {
 
 	mu       sync.Mutex
 	followed map[string]*feed // the newest feed of each datacenter
+	rejected time.Time        // see Forwarder.FeedRejected
 }
 
 // Feed opens the change feed of a datacenter ("" is the local one), for view.Config. Each agent has a preferred server.
@@ -285,6 +286,7 @@ func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, s
 			c.mu.Unlock()
 			return opened, nil
 		}
+		c.noteFailure(ctx, err)
 		if !src.viaPeer { // a peer that lacks the remote feed is still healthy
 			c.f.balancer.fail(addr)
 		}

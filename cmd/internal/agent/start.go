@@ -114,7 +114,12 @@ func (a *Agent) isMember() bool { return !a.copied && !a.config().Waits() }
 // watchRefusals reports why the servers refuse this host, until ctx ends. It takes a revoked host out of the cluster.
 func (a *Agent) watchRefusals(ctx context.Context) {
 	n := a.node
-	enroll.RefusalWatch{Renewer: a.tags.Renewer, KeyFile: a.config().TLS.RPC.KeyFile, Node: n, Refusal: n.Refusal}.Run(ctx)
+	watch := enroll.RefusalWatch{Renewer: a.tags.Renewer, KeyFile: a.config().TLS.RPC.KeyFile, Node: n, Refusal: n.Refusal}
+	if !a.config().Server {
+		watch.FeedRejected = a.forwarder.FeedRejected
+	}
+
+	watch.Run(ctx)
 	if !n.Refusal.Revoked() {
 		return
 	}
