@@ -29,12 +29,20 @@ type material struct {
 	expired  error     // names the files that had expired when loaded; nil if none
 	warnings []string
 	sum      [sha256.Size]byte // hash of all files, to detect changes
+
+	// The TLS sessions of the server port end with the material. A session stands for the certificates that both sides
+	// showed at its start. If it outlived a reload, a renewed host would go on under its former certificate.
+	tickets  *tls.Config            // only creates and rotates the keys of the tickets that this agent hands out
+	sessions tls.ClientSessionCache // those that this agent has with servers
 }
+
+// maxSessions is with how many servers an agent can resume a session.
+const maxSessions = 64
 
 // load reads and validates the files as of now. A certificate that has expired or is not valid yet is no error. The agent
 // must still start and answer DNS, which its time service may need.
 func load(cfg Config, now time.Time) (*material, error) {
-	m := &material{cfg: cfg.withDefaults()}
+	m := &material{cfg: cfg.withDefaults(), tickets: new(tls.Config), sessions: tls.NewLRUClientSessionCache(maxSessions)}
 	if err := m.cfg.check(); err != nil {
 		return nil, err
 	}

@@ -104,6 +104,9 @@ func (s *Store) VerifyOutgoing() bool { return s.current.Load().cfg.VerifyOutgoi
 
 // ServerConfig returns the configuration for one inbound connection to the server port. It uses TLS 1.3 and requires a
 // client certificate if VerifyIncoming is set. It is nil if this agent has no certificate.
+//
+// A peer can resume its session until the next reload. That saves the signatures, and no other check: the ticket holds
+// the peer's chain, crypto/tls compares that with the time and the CAs again, and the connection reports it as its own.
 func (s *Store) ServerConfig() *tls.Config {
 	m := s.current.Load()
 	if m.own == nil {
@@ -111,6 +114,8 @@ func (s *Store) ServerConfig() *tls.Config {
 	}
 	c := m.serverConfig()
 	c.MinVersion = tls.VersionTLS13
+	c.WrapSession = m.tickets.EncryptTicket
+	c.UnwrapSession = m.tickets.DecryptTicket
 	return c
 }
 
@@ -139,6 +144,7 @@ func (s *Store) listenerConfig(resume bool, protocols ...string) (*tls.Config, e
 			c := m.serverConfig()
 			c.MinVersion = uint16(m.cfg.MinVersion)
 			c.NextProtos = protocols
+			// The tickets of a listener outlive a reload, which may distrust the peer's certificate.
 			c.SessionTicketsDisabled = !resume || m.cfg.VerifyIncoming
 			return c, nil
 		},
@@ -146,11 +152,7 @@ func (s *Store) listenerConfig(resume bool, protocols ...string) (*tls.Config, e
 }
 
 func (m *material) serverConfig() *tls.Config {
-	c := &tls.Config{
-		Certificates: []tls.Certificate{*m.own},
-		// A resumed session would keep a peer authenticated after a reload that distrusts its certificate.
-		SessionTicketsDisabled: true,
-	}
+	c := &tls.Config{Certificates: []tls.Certificate{*m.own}}
 	if m.cfg.VerifyIncoming {
 		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, m.pool
 	}
@@ -173,6 +175,7 @@ func (s *Store) ClientConfig(datacenter string) *tls.Config {
 		// accept a wildcard as a server name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(state tls.ConnectionState) error { return m.verifyServer(state, name) },
+		ClientSessionCache: m.sessions, // VerifyConnection also runs for a resumed session
 	}
 	if m.own != nil {
 		// Present it even if the server lists other CAs, so that the server can log what is wrong.

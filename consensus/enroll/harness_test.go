@@ -45,6 +45,7 @@ type cluster struct {
 	mux      *transport.Mux
 	dial     Dial // from another machine
 	follower atomic.Bool
+	resumed  atomic.Bool  // the last peer that the server has checked came with a TLS session
 	step     atomic.Int64 // the server's Step
 	mu       sync.Mutex   // held while a command is applied
 }
@@ -111,6 +112,7 @@ func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
 	}
 	c.first = c.install(key, keyPEM, Grant{Certificates: c.founding.Certificates, Token: c.founding.Token})
 	c.mux = must(transport.Listen(transport.Config{Addr: c.addr, Network: server, TLS: c.port(c.first), CheckPeer: func(s tls.ConnectionState) error {
+		c.resumed.Store(s.DidResume)
 		if len(c.state.Snapshot().Trust().Links) == 0 { // with links, the tests rely on Port alone
 			return cmp.Or(c.first.store.CheckIssuerOf(s), c.checkPeer(s))
 		}
@@ -286,8 +288,10 @@ func (c *cluster) renew(h *host) error {
 }
 
 // connect opens an ordinary connection to the server port, and waits until the server has admitted it.
-func (c *cluster) connect(h *host) (net.Conn, error) {
-	d := transport.NewDialer(transport.Config{TLS: h.store, Dial: c.dial})
+func (c *cluster) connect(h *host) (net.Conn, error) { return c.connectWith(h.store) }
+
+func (c *cluster) connectWith(policy transport.TLS) (net.Conn, error) {
+	d := transport.NewDialer(transport.Config{TLS: policy, Dial: c.dial})
 	c.t.Cleanup(func() { d.Close() })
 	conn, err := d.Dial(serverAddr, time.Second)
 	if err == nil {

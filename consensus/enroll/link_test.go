@@ -296,6 +296,9 @@ func TestARevokedServerIsRefusedElsewhere(t *testing.T) {
 		if !dc2.accepts(dc1, s2) {
 			t.Fatal("the server is refused before its revocation")
 		}
+		if !dc2.accepts(dc1, s2) || !dc2.resumed.Load() {
+			t.Fatal("the server has no TLS session before its revocation")
+		}
 		time.Sleep(settle)
 		c.apply(&command.ChangeEnrolment{RevokeHost: "s2"})
 		time.Sleep(linkInterval + time.Second)

@@ -10,7 +10,17 @@ import (
 
 	"muster/catalog/pkg/testscale"
 	"muster/consensus/certs"
+	"muster/consensus/transport"
 )
+
+// withoutSession makes each connection a host's first.
+type withoutSession struct{ *certs.Store }
+
+func (s withoutSession) ClientConfig(datacenter string) *tls.Config {
+	c := s.Store.ClientConfig(datacenter)
+	c.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	return c
+}
 
 // Each figure is the mean of 100 requests to a server that has the rows of all hosts. It includes the host's side.
 func BenchmarkScaleCertificates(b *testing.B) {
@@ -32,13 +42,15 @@ func BenchmarkScaleCertificates(b *testing.B) {
 				})
 			})
 		}
-		measure("connect", func() error {
-			conn, err := c.connect(h)
+		connect := func(policy transport.TLS) error {
+			conn, err := c.connectWith(policy)
 			if err != nil {
 				return err
 			}
 			return conn.Close()
-		})
+		}
+		measure("connect", func() error { return connect(withoutSession{h.store}) })
+		measure("resume", func() error { return connect(h.store) })
 		renewer := c.renewer(h)
 		measure("renew", func() error {
 			_, err := renewer.ask(b.Context(), serverAddr)

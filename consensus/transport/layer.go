@@ -111,7 +111,7 @@ func (l *Layer) dial(ctx context.Context, dc, addr string) (net.Conn, error) {
 		c.abort()
 		return nil, net.ErrClosed
 	}
-	if err := l.mux.sendProto(ctx, c, dc, l.proto); err != nil {
+	if err := l.mux.sendProto(ctx, c, dc, addr, l.proto); err != nil {
 		c.abort()
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (l *Layer) dial(ctx context.Context, dc, addr string) (net.Conn, error) {
 }
 
 // sendProto sends the protocol byte, after a TLS handshake if one is required.
-func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) error {
+func (m *Mux) sendProto(ctx context.Context, c *conn, dc, addr string, proto byte) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		_ = c.raw.SetWriteDeadline(deadline) // fails only on a closed connection, and then Write fails too
 		defer c.raw.SetWriteDeadline(time.Time{})
@@ -128,7 +128,7 @@ func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) err
 		if _, err := c.raw.Write([]byte{ProtoTLS}); err != nil {
 			return err
 		}
-		secure := tls.Client(c.raw, policy.ClientConfig(dc))
+		secure := tls.Client(c.raw, forServer(policy.ClientConfig(dc), addr))
 		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 			return err
 		}
