@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // cluster is a set of servers that share one log without raft.
 type cluster struct {
-	t   *testing.T
+	t   testing.TB
 	net sockets.Network
 
 	mu      sync.Mutex
@@ -84,7 +84,7 @@ func inVirtualTime(t *testing.T, servers int, test func(*testing.T, *cluster)) {
 	})
 }
 
-func newClusterOn(t *testing.T, net sockets.Network, servers int) *cluster {
+func newClusterOn(t testing.TB, net sockets.Network, servers int) *cluster {
 	c := &cluster{t: t, net: net}
 	for range servers {
 		c.nodes = append(c.nodes, c.serve())

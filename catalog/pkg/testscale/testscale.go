@@ -23,6 +23,15 @@ func Sizes(b *testing.B, run func(b *testing.B, hosts int)) {
 // is the same at each size if the work grows as the hosts do. prepare runs before each round and does not count. It may
 // be nil.
 func Measure(b *testing.B, hosts int, prepare, work func()) {
+	measure(b, hosts, "host", prepare, work)
+}
+
+// MeasureEach is like [Measure] for work that consists of count equal things, such as calls.
+func MeasureEach(b *testing.B, count int, thing string, work func()) {
+	measure(b, count, thing, nil, work)
+}
+
+func measure(b *testing.B, count int, thing string, prepare, work func()) {
 	var used time.Duration
 	runtime.GC()
 	for b.Loop() {
@@ -35,7 +44,7 @@ func Measure(b *testing.B, hosts int, prepare, work func()) {
 		used += cpuTime(b) - before
 	}
 	b.ReportMetric(0, "ns/op") // hides the elapsed time
-	b.ReportMetric(1e6*used.Seconds()/float64(b.N*hosts), "cpu-µs/host")
+	b.ReportMetric(1e6*used.Seconds()/float64(b.N*count), "cpu-µs/"+thing)
 }
 
 // OneByOne calls event for each host, for 5,000 hosts a second.
