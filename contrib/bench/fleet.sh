@@ -23,6 +23,10 @@
 # cluster from `muster init`, with TLS, ACLs and encrypted gossip. A server's figures are the mean of the three. The traffic is
 # all that passes the loopback interface, so other programs must not use it.
 #
+# With -enrolled as the first flag it shows what security costs. That is short for -agents 100 -enrolled -parts pause,changes
+# -settle 20s, beside the release c9809584. The four clusters run one after the other, in about six minutes. They need two
+# cores that do nothing else.
+#
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.
 #
@@ -46,11 +50,17 @@ if [ "${1:-}" = -peers ]; then
 fi
 build ./contrib/bench/fleet
 
-if [ "${1:-}" = -agents ]; then
-  RELEASED=${RELEASED:-none}
-  set -- "$@" -consul "${CONSUL:-}"
-fi
 release=46c727c
+case ${1:-} in
+  -agents)
+    RELEASED=${RELEASED:-none}
+    set -- "$@" -consul "${CONSUL:-}"
+    ;;
+  -enrolled)
+    release=c9809584
+    set -- -agents 100 -parts pause,changes -settle 20s "$@"
+    ;;
+esac
 if [ -z "${RELEASED:-}" ]; then
   RELEASED=$tmp/build/released
   mkdir "$tmp/tree"

@@ -28,8 +28,10 @@ const maxAgents = 250
 type crowd struct {
 	*fleet.Cluster
 	options
+	subject *subject
 	figures *figures
 	column  int
+	open    map[openFigure]float64 // shared by all crowds
 }
 
 // part is a measurement that -parts can select.
@@ -60,12 +62,13 @@ func measureAgents(ctx context.Context, o options, all []*subject, out io.Writer
 		}
 	}()
 	table := &figures{}
+	open := map[openFigure]float64{}
 	var errs []error
 	for i, s := range all {
 		s.cluster = fleet.New(fleet.Options{Muster: s.program, Dir: filepath.Join(o.dir, fmt.Sprint(i)), Net: fmt.Sprintf("%s.%d", o.net, i+1), Servers: 3, Clients: o.agents})
 		table.labels = append(table.labels, s.label)
-		c := &crowd{Cluster: s.cluster, options: o, figures: table, column: i}
-		err := c.start(ctx, s, backend.Addr().String())
+		c := &crowd{Cluster: s.cluster, options: o, subject: s, figures: table, column: i, open: open}
+		err := c.start(ctx, backend.Addr().String())
 		for _, p := range parts {
 			if err == nil && slices.Contains(o.parts, p.name) {
 				err = p.measure(c, ctx)
@@ -83,7 +86,7 @@ func (c *crowd) record(what, wanted, format string, args ...any) {
 }
 
 // start starts the servers, and then all clients.
-func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
+func (c *crowd) start(ctx context.Context, backend string) error {
 	for i, a := range c.Clients() {
 		var services []map[string]any
 		for k := range 5 {
@@ -97,9 +100,9 @@ func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
 	}
 	for _, a := range c.Agents {
 		a.Settings["disable_update_check"] = true // Consul would ask its maker
-		maps.Copy(a.Settings, s.settings)
+		maps.Copy(a.Settings, c.subject.settings)
 	}
-	if s.enrolled {
+	if c.subject.enrolled {
 		if err := c.Enroll(ctx); err != nil {
 			return err
 		}
@@ -218,17 +221,27 @@ func (c *crowd) measurePause(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := c.recordCost(ctx, "when idle", "", func(ctx context.Context) error { return wait.Sleep(ctx, 10*time.Second) }); err != nil {
+
+	idle := func(ctx context.Context) error { return wait.Sleep(ctx, 10*time.Second) }
+	if _, err := c.recordCost(ctx, "when idle", "", idle); err != nil {
 		return err
 	}
-	if err := c.recordCost(ctx, "while the servers pause for 8 s", wanted, func(ctx context.Context) error {
+
+	if _, err := c.recordCost(ctx, "while the servers pause for 8 s", wanted, func(ctx context.Context) error {
 		return errors.Join(signal(syscall.SIGSTOP), wait.Sleep(ctx, pause), signal(syscall.SIGCONT))
 	}); err != nil {
 		return err
 	}
-	return c.recordCost(ctx, "in the 8 s after that", wanted, func(ctx context.Context) error {
+
+	used, err := c.recordCost(ctx, "in the 8 s after that", wanted, func(ctx context.Context) error {
 		return c.recordFewest(ctx, "the servers continue", c.Servers()[0], pause, c.agents)
 	})
+	if err != nil {
+		return err
+	}
+
+	c.recordRatio("CPU of a server while all clients connect again", "<= 1.5", used.server)
+	return nil
 }
 
 // leader waits until the servers agree on a leader.
@@ -240,7 +253,8 @@ func (c *crowd) leader(ctx context.Context) (leader *fleet.Agent, err error) {
 	return leader, err
 }
 
-// measureChanges flips the checks of external nodes.
+// measureChanges flips the checks of external nodes. It sends one change after the other, so the rate stays below 100 a
+// second as soon as a write takes more than 10 ms.
 func (c *crowd) measureChanges(ctx context.Context) error {
 	const rate, total = 100, 1000
 	leader, err := c.leader(ctx)
@@ -248,7 +262,7 @@ func (c *crowd) measureChanges(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	err = c.recordCost(ctx, "at 100 changes of health a second", "<= 1 %", func(ctx context.Context) error {
+	used, err := c.recordCost(ctx, "at 100 changes of health a second", "<= 1 %", func(ctx context.Context) error {
 		for i := range total {
 			err := c.Call(ctx, leader, "PUT", "/v1/catalog/register", map[string]any{
 				"Node": fmt.Sprint("x", i%51), "Address": c.net + ".0.2", "Service": map[string]string{"Service": "ext"}, // an odd number, so that each write flips
@@ -263,7 +277,13 @@ func (c *crowd) measureChanges(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.record("  changes a second that the servers took", "100", "%.0f", total/time.Since(began).Seconds())
+
+	taken := total / time.Since(began).Seconds()
+	c.record("  changes a second that the servers took", "100", "%.0f", taken)
+	c.record("  CPU time for each change: client; server", "", "%.0f; %.0f µs", 1e6*used.client/total, 1e6*used.server/total)
+	c.recordRatio("changes a second", "1", taken)
+	c.recordRatio("CPU time of a client for each change", "", used.client)
+	c.recordRatio("CPU time of a server for each change", "", used.server)
 	return c.recordTotals("after the changes")
 }
 

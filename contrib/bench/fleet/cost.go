@@ -50,25 +50,51 @@ func (c *crowd) read() (r reading, err error) {
 	return r, err
 }
 
+// spent is the CPU time of one client and of one server during some work, in seconds.
+type spent struct{ client, server float64 }
+
 // recordCost records the share of a core that a client and a server use while work runs, and the traffic. wanted is for
 // the client.
-func (c *crowd) recordCost(ctx context.Context, when, wanted string, work func(context.Context) error) error {
+func (c *crowd) recordCost(ctx context.Context, when, wanted string, work func(context.Context) error) (spent, error) {
 	before, err := c.read()
 	if err != nil {
-		return err
+		return spent{}, err
 	}
 	if err := work(ctx); err != nil {
-		return err
+		return spent{}, err
 	}
 	after, err := c.read()
 	if err != nil {
-		return err
+		return spent{}, err
 	}
+
 	took := after.at.Sub(before.at).Seconds()
-	c.record("CPU of a client "+when, wanted, "%.2f %%", 100*(after.client.cpuSeconds-before.client.cpuSeconds)/took)
-	c.record("CPU of a server "+when, "", "%.1f %%", 100*(after.server.cpuSeconds-before.server.cpuSeconds)/took)
+	used := spent{
+		client: after.client.cpuSeconds - before.client.cpuSeconds,
+		server: after.server.cpuSeconds - before.server.cpuSeconds,
+	}
+
+	c.record("CPU of a client "+when, wanted, "%.2f %%", 100*used.client/took)
+	c.record("CPU of a server "+when, "", "%.1f %%", 100*used.server/took)
 	c.record("all traffic "+when, "", "%.0f kB/s", float64(after.traffic-before.traffic)/1000/took)
-	return nil
+	return used, nil
+}
+
+// openFigure names a figure of a program's open cluster.
+type openFigure struct{ program, what string }
+
+// recordRatio records how an enrolled cluster's value compares with that of the same program's open cluster, which is
+// measured first.
+func (c *crowd) recordRatio(what, wanted string, value float64) {
+	key := openFigure{c.subject.program, what}
+	if !c.subject.enrolled {
+		c.open[key] = value
+		return
+	}
+
+	if open := c.open[key]; open > 0 {
+		c.record("enrolled / open: "+what, wanted, "%.2f", value/open)
+	}
 }
 
 // recordTotals records the memory of a client and of a server, and their CPU time so far.

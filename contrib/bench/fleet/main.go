@@ -67,7 +67,7 @@ func parse(args []string) (o options, err error) {
 	f.IntVar(&o.instances, "instances", 0, "measure instead how agents start, save and restore with so many instances")
 	f.IntVar(&o.agents, "agents", 0, "measure instead so many real clients with five checked services each")
 	f.StringVar(&o.consul, "consul", "", "with -agents: a Consul binary to measure afterwards")
-	f.BoolVar(&o.enrolled, "enrolled", false, "with -agents: also measure a cluster with TLS, ACLs and encrypted gossip")
+	f.BoolVar(&o.enrolled, "enrolled", false, "with -agents: also measure each program in a cluster with TLS, ACLs and encrypted gossip")
 	f.IntVar(&o.wave, "wave", 20, "with -agents: how many clients start together; all at once can overload two cores")
 	selected := f.String("parts", "pause,changes,failures,services", "with -agents: what to measure after the start")
 	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0 skips this part")
@@ -111,6 +111,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	if o.released != "" {
 		all = append(all, &subject{label: "released", program: o.released})
+	}
+	if o.released != "" && o.enrolled {
+		all = append(all, &subject{label: "released, enrolled", program: o.released, enrolled: true})
 	}
 	if o.consul != "" && o.agents > 0 {
 		all = append(all, &subject{label: "Consul", program: o.consul})
