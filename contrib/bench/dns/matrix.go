@@ -256,7 +256,11 @@ func (t target) measure(ctx context.Context, r row, file string, period time.Dur
 	var found load
 	slow[0], errs[0] = t.slowQueries(ctx) // outside the CPU time
 	cpu[0], errs[1] = t.cpu()
-	found, errs[2] = dnsperf(ctx, t.addr, file, period, flags)
+	if r.huge {
+		found, errs[2] = askInTurn(t.addr, r.question, period)
+	} else {
+		found, errs[2] = dnsperf(ctx, t.addr, file, period, flags)
+	}
 	cpu[1], errs[3] = t.cpu()
 	slow[1], errs[4] = t.slowQueries(ctx)
 	if err := errors.Join(errs[:]...); err != nil {

@@ -14,6 +14,7 @@ type row struct {
 	edns           bool // otherwise it is asked as glibc does
 	far            bool // it needs dc2
 	tcp            bool
+	huge           bool   // its reply over TCP is too long for dnsperf
 	invented       bool   // each query has a new ending of the first label
 	empty          string // the code of a reply without records
 }
@@ -34,7 +35,7 @@ var rows = []row{
 	{name: "hosts40-srv", question: "hosts40.service.consul SRV", edns: true},
 	{name: "hosts100-srv", question: "hosts100.service.consul SRV", edns: true},
 	{name: "hosts100-tcp", question: "hosts100.service.consul SRV", edns: true, tcp: true},
-	{name: "hosts600-tcp", question: "hosts600.service.consul SRV", edns: true, tcp: true},
+	{name: "hosts600-tcp", question: "hosts600.service.consul SRV", huge: true},
 	{name: "aliases-srv", question: "aliases.service.consul SRV", edns: true},
 	{name: "ttl0", question: "fleeting.service.consul A"},
 	{name: "in-hosts-file", question: "listed.service.consul A"},

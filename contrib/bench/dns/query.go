@@ -79,6 +79,29 @@ func queryUDP(addr, name, qtype string) (reply, error) {
 	return reply{rcode: rcode, answers: len(m.Answers), size: n}, nil
 }
 
+// askInTurn repeats a question on one TCP connection for a period. Each query waits for the reply before it.
+func askInTurn(addr, question string, period time.Duration) (load, error) {
+	conn, err := dns.Dial("tcp", addr)
+	if err != nil {
+		return load{}, err
+	}
+	defer conn.Close()
+
+	name, qtype, _ := strings.Cut(question, " ")
+	query := new(dns.Msg).SetQuestion(name+".", dns.StringToType[qtype])
+	found := load{rcodes: map[string]int{}}
+	for began := time.Now(); time.Since(began) < period; {
+		reply, _, err := new(dns.Client).ExchangeWithConn(query, conn)
+		if err != nil {
+			return load{}, err
+		}
+		found.sent++
+		found.completed++
+		found.rcodes[dns.RcodeToString[reply.Rcode]]++
+	}
+	return found, nil
+}
+
 // fetchCookie returns a COOKIE option that a server accepts, in hexadecimal.
 func fetchCookie(addr string) (string, error) {
 	query := new(dns.Msg).SetQuestion(names.Domain+".", dns.TypeSOA).SetEdns0(4096, false)
