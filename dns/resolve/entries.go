@@ -85,6 +85,10 @@ func (k *keptEntries) updated(s *state.Snapshot, service string) []catalog.Entry
 	if !ok {
 		return nil
 	}
+	if len(names) == 0 {
+		return k.entries
+	}
+
 	entries := slices.Clone(k.entries)
 	for _, name := range names {
 		at, found := slices.BinarySearchFunc(entries, name, func(e catalog.Entry, name state.RowRef) int {
