@@ -237,7 +237,7 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 		return 0, false
 	case resp.Slow && resp.Reason.Kind == resolve.NotInZone:
 		return c.forward(msg, client)
-	case resp.PerReply:
+	case resp.Slow && !c.now.Before(resp.Pending):
 		c.missed.Lane = PerReplyLane
 		return 0, false
 	case resp.Slow:

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"runtime/debug"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -36,6 +37,10 @@ func (v variant) mix(hash uint64) uint64 {
 	const odd = 0x9e3779b97f4a7c15
 	return hash ^ bits.RotateLeft64(uint64(v)*odd, 32)
 }
+
+// replyWait is how long a response that lacks a recursor's reply counts as not cached yet. Afterwards it counts as never
+// cached; see [Lane].
+const replyWait = time.Second
 
 // builder builds the response to a cache's current query.
 type builder struct {
@@ -114,7 +119,9 @@ func (b *builder) build(query *query) (resp *answers.Response) {
 	}
 	if resp == nil {
 		resp = answers.Slow(&b.query)
-		resp.PerReply = !forwarded && !lacksReply
+	}
+	if lacksReply {
+		resp.Pending = b.now.Add(replyWait)
 	}
 	resp.Completes, resp.Unsigned = completes, a.Unsigned != resolve.OK
 	resp.Cell = b.hitCell(b.query.Qtype, resp.Rcode(), false)
@@ -141,9 +148,7 @@ func (b *builder) resolve(of dns.Question) (a resolve.Answer, ok bool) {
 // wins, and reads the whole service. For a large service that would hold the worker up too long.
 func (b *builder) buildChoice() *answers.Response {
 	if b.deps.Choice.Len() >= b.h.large.minInstances {
-		resp := answers.Slow(&b.query)
-		resp.PerReply = true
-		return resp
+		return answers.Slow(&b.query)
 	}
 	return answers.ChoiceAmong(&b.query, b.deps.Choice)
 }

@@ -1,17 +1,22 @@
 package dns_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
 // hostReply is upstreamReply for the hosts of hostsAgent. Each has one address of each family.
@@ -23,17 +28,27 @@ func hostReply(query *mdns.Msg) *mdns.Msg {
 	}
 
 	m := new(mdns.Msg).SetReply(query)
-	switch question.Qtype {
-	case mdns.TypeA:
+	label, _, _ := strings.Cut(question.Name, ".")
+	service, leadsBack := strings.CutPrefix(label, "to-")
+	switch {
+	case leadsBack:
+		header.Rrtype = mdns.TypeCNAME
+		m.Answer = []mdns.RR{&mdns.CNAME{Hdr: header, Target: service + ".service.consul."}}
+	case question.Qtype == mdns.TypeA:
 		m.Answer = []mdns.RR{&mdns.A{Hdr: header, A: []byte{192, 0, 2, 1}}}
-	case mdns.TypeAAAA:
+	case question.Qtype == mdns.TypeAAAA:
 		m.Answer = []mdns.RR{&mdns.AAAA{Hdr: header, AAAA: slices.Repeat([]byte{0x20}, 16)}}
 	}
 	return m.SetEdns0(4096, false)
 }
 
-// hostsAgent returns an agent whose service "named" has n instances by host name, and the given others.
+// hostsAgent returns an agent for hostsCatalog.
 func hostsAgent(t *testing.T, n int, others ...string) *agent {
+	return newAgent(t, newAgentSource(hostsCatalog(t, n, others...)), nil)
+}
+
+// hostsCatalog returns a catalog whose service "named" has n instances by host name, and the given others.
+func hostsCatalog(t *testing.T, n int, others ...string) *state.State {
 	var rows strings.Builder
 	rows.WriteString("node n1 10.0.0.1\n")
 	for i := range n {
@@ -42,7 +57,7 @@ func hostsAgent(t *testing.T, n int, others ...string) *agent {
 	for _, host := range others {
 		fmt.Fprintf(&rows, "service n1 named id=%s addr=%s.hosts.test port=80\n", host, host)
 	}
-	return newAgent(t, newAgentSource(dnstest.Catalog(t, rows.String())), nil)
+	return dnstest.Catalog(t, rows.String())
 }
 
 func recursiveQuery(t *testing.T, ask string) []byte {
@@ -158,6 +173,83 @@ func TestAddressesOfManyTargets(t *testing.T) {
 		after := a.paths()
 		if built := after["miss"] + after["slow"] - before["miss"] - before["slow"]; built != 3 {
 			t.Errorf("the answer was built %v times in three seconds", built)
+		}
+	})
+}
+
+// An outside alias can lead back to a second choice, which must not follow from the first.
+func TestChoiceBehindAnOutsideAlias(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAgent(t, newAgentSource(dnstest.Catalog(t, `
+node n1 10.0.0.1
+service n1 outer id=p addr=to-p.hosts.test
+service n1 outer id=q addr=to-q.hosts.test
+service n1 p id=p1 addr=p1.hosts.test
+service n1 p id=p2 addr=p2.hosts.test
+service n1 q id=q1 addr=q1.hosts.test
+service n1 q id=q2 addr=q2.hosts.test`)), nil)
+		cfg := resolve.DefaultConfig()
+		cfg.Recursors = []string{"192.0.2.53"}
+		cfg.RecursorAliasDomains = []string{"hosts.test"}
+		if err := a.Reload(cfg); err != nil {
+			t.Fatal(err)
+		}
+
+		got := map[string]int{}
+		for range 200 {
+			reply, _ := a.serve(recursiveQuery(t, "outer.service.consul. A"), dnstest.Localhost)
+			answer := unpack(t, reply).Answer
+			got[answer[len(answer)-1].Header().Name]++
+		}
+
+		if len(got) != 4 {
+			t.Errorf("the replies end at %v, want all four hosts", got)
+		}
+	})
+}
+
+// A host name whose address is never cached must not take the lane of the names that are not cached yet.
+func TestLaneOfAHostWithoutTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := hostsAgent(t, 0, "fleeting")
+		query := recursiveQuery(t, "named.service.consul. A")
+		for second, want := range []dns.Lane{dns.OwnLane, dns.PerReplyLane, dns.PerReplyLane} {
+			a.serve(query, dnstest.Localhost)
+			if got := a.cache.Missed().Lane; got != want {
+				t.Errorf("after %d s: lane %d, want %d", second, got, want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+// SRV queries whose targets the recursor is slow to answer leave room for outside names.
+func TestTargetsLeaveRoomForOutsideNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := resolve.DefaultConfig()
+		cfg.Recursors = []string{"192.0.2.53"}
+		cfg.Limits.Forwards = 16
+		deps := dnstest.NewDeps()
+		deps.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(100 * time.Millisecond)
+			return dialUpstream(ctx, network, addr)
+		}
+		h, err := dns.NewHandler(cfg, dnstest.SourceOf(hostsCatalog(t, 20)), deps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Recursors().Close()
+		ask := func(question string) *mdns.Msg {
+			return unpack(t, exchange(&dnstest.Writer{From: dnstest.Localhost}, h, recursiveQuery(t, question)))
+		}
+
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		flood.Go(func() { ask("named.service.consul. SRV") })
+		synctest.Wait()
+
+		if reply := ask("new.hosts.test. A"); len(reply.Answer) != 1 {
+			t.Errorf("the outside name has no address:\n%s", reply)
 		}
 	})
 }

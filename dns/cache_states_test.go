@@ -293,11 +293,15 @@ func TestFailoverToKeptInstances(t *testing.T) {
 		dnstest.AddPreparedQueries(t, catalogs[0], catalog.PreparedQuery{
 			Name: "web", Service: catalog.ServiceQuery{Service: "web", Failover: catalog.QueryFailover{NearestN: 2}},
 		})
-		a := newAgent(t, newAgentSource(catalogs[0], catalogs[1:]...), nil)
+		src := newAgentSource(catalogs[0], catalogs[1:]...)
+		if c.want == "10.2.0.1" {
+			src.copies["dc3"].age = 10 * time.Second // must not make the answer of dc2 stale
+		}
+		a := newAgent(t, src, nil)
 
 		reply, _ := a.serve(dnstest.PackQuery(t, "web.query.consul.", mdns.TypeA, 1232), dnstest.Localhost)
 
-		if got, _, _ := strings.Cut(summary(t, reply), ","); got != c.want {
+		if got := summary(t, reply); !strings.HasPrefix(got, c.want) || strings.Contains(got, "EDE 3") {
 			t.Errorf("%s here, %s in dc2, %s in dc3: %s, want %s", c.here, c.dc2, c.dc3, got, c.want)
 		}
 	}

@@ -145,10 +145,10 @@ func (f *fetcher) fromCache(set *settings, q resolve.Question, view resolve.View
 // fetchForQuery is fetch for a client that waits. While no server is in reach, it leaves the request to the background.
 func (f *fetcher) fetchForQuery(ctx context.Context, keys *dnssec.Keys, u unsigned) (theirs *dns.Msg, err error) {
 	if !f.down.Load() {
-		if !f.forwards.take(signingSlots, f.current.Load().recursor == nil) {
+		if !f.forwards.take(signingSlots(), f.current.Load().recursor == nil) {
 			return nil, dnssec.ErrBusy
 		}
-		defer f.forwards.release(signingSlots)
+		defer f.forwards.release(signingSlots())
 		endTurn(ctx)
 		if theirs, err = f.fetch(ctx, keys, u); !errors.Is(err, errNoServer) {
 			return theirs, err

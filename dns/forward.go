@@ -140,11 +140,12 @@ func hasType(records []dns.RR, t uint16) bool {
 }
 
 // purpose says what a recursor's reply is for.
-type purpose bool
+type purpose uint8
 
 const (
-	whole purpose = true  // it answers the client's own question, and may be passed on without parsing
-	part  purpose = false // its records go into another answer
+	whole purpose = iota // it answers the client's own question, and may be passed on without parsing
+	part                 // its records complete an alias of ours
+	glue                 // its records go into the additional section of an SRV answer
 )
 
 // askRecursors returns the recursors' answer, from their cache if possible. It is SERVFAIL if they fail or too many
@@ -167,10 +168,13 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 	}
 	reply, ok := set.recursor.Cached(asked)
 	if !ok {
-		if !h.forwards.take(rule, alone) {
+		// One SRV query starts up to 32 lookups. Those for our own names therefore leave room for outside names, also if
+		// there is only one rule.
+		holder := slotHolder{rule: rule, use: use}
+		if !h.forwards.take(holder, alone && use == whole) {
 			return resolve.Failed(resolve.Overloaded)
 		}
-		defer h.forwards.release(rule)
+		defer h.forwards.release(holder)
 		endTurn(ctx)
 		reply = set.recursor.Resolve(ctx, asked, q.client)
 	}
@@ -247,15 +251,21 @@ func (s *settings) answerLocally(question dns.Question, a resolve.Answer) (resol
 type waitSlots struct {
 	mu   sync.Mutex
 	free int
-	held map[string]int // by the domain of a rule, or signingSlots
+	held map[slotHolder]int
 }
 
-// signingSlots holds the slots of queries that wait for signatures. It is no domain.
-const signingSlots = "signing"
+// slotHolder is a kind of wait: for the recursors of one rule, and with one purpose.
+type slotHolder struct {
+	rule string // its domain
+	use  purpose
+}
+
+// signingSlots returns the holder for the queries that wait for signatures. Its rule is no domain.
+func signingSlots() slotHolder { return slotHolder{rule: "signing"} }
 
 // take takes a slot. Unless a holder is alone, it may have only as many as are still free. So recursors that are silent
 // fill half of the slots, the next such ones a third, and all others still find some.
-func (s *waitSlots) take(holder string, alone bool) bool {
+func (s *waitSlots) take(holder slotHolder, alone bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.free == 0 || !alone && s.held[holder] >= s.free {
@@ -266,7 +276,7 @@ func (s *waitSlots) take(holder string, alone bool) bool {
 	return true
 }
 
-func (s *waitSlots) release(holder string) {
+func (s *waitSlots) release(holder slotHolder) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free++

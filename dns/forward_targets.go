@@ -34,7 +34,7 @@ func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a res
 	lookups := 0
 	for i, question := range questions {
 		ask := func() {
-			found[i] = chainFrom(question.Name, question.Qtype, h.askRecursors(ctx, set, q, question, part).Answer)
+			found[i] = chainFrom(question.Name, question.Qtype, h.askRecursors(ctx, set, q, question, glue).Answer)
 		}
 
 		switch {

@@ -128,7 +128,7 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 	if err := h.Reload(cfg); err != nil {
 		return nil, err
 	}
-	h.forwards.free, h.forwards.held = cfg.Limits.Forwards, map[string]int{}
+	h.forwards.free, h.forwards.held = cfg.Limits.Forwards, map[slotHolder]int{}
 	if deps.Servers != nil {
 		h.fetcher = newFetcher(h, deps.Servers, deps.SignatureFile)
 	}
@@ -313,8 +313,15 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 func (h *Handler) resolveOwn(ctx context.Context, set *settings, q *query, name string) resolve.Answer {
 	view, question := h.src.View(), resolve.Question{
 		Name: name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
-		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), Room: q.room, Ticket: ticketOf(ctx),
+		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), Room: q.room,
 	}
+
+	// An outside alias can lead back to another choice of ours. With the same ticket, the first host would always lead to
+	// the first instance there, and the others would get no traffic.
+	if q.returns == 0 {
+		question.Ticket = ticketOf(ctx)
+	}
+
 	if view.Signing != nil && q.edns.DO {
 		return h.resolveSigned(ctx, set, question, view)
 	}

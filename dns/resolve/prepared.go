@@ -57,6 +57,9 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 		got.Service = from.service
 		got.Seen = from.entries
 	}
+	if got.Datacenter != "" {
+		source.stale = there.stale // the query may have read other copies after this one
+	}
 
 	var tally Tally
 	live := there.candidates(got.Seen, there.rank(q, got, filter), &tally)

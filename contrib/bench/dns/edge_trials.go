@@ -41,7 +41,7 @@ func (e *estate) floodMisses(ctx context.Context) ([]figure, error) {
 	}{
 		{"new outside names", inventNames("www."+outsideDomain+" A", 1000)},
 		{"names of the hosts file", []string{listedHost + " A"}},
-		{"our names that need a recursor", []string{"fleeting.service.consul A"}},
+		{"our host names that are not cached yet", []string{"hosts100.service.consul A"}},
 	}
 	found := make([]figure, len(victims))
 	results := make(chan error, len(victims))

@@ -3,6 +3,7 @@ package answers
 import (
 	"bytes"
 	"encoding/binary"
+	"time"
 
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
@@ -36,8 +37,10 @@ type Response struct {
 	OldCopy             string           // the datacenter whose age the first extended error gives, if any
 	Instances           int              // as in resolve.Answer
 	Patch               patchInfo
-	PerReply            bool // it is Slow because no two replies are alike, and not for lack of a recursor's reply
-	Inventable          bool // as in resolve.Dependencies
+	// Pending is set if the response is Slow for lack of a recursor's reply. If it is still valid at that time, the reply
+	// is never cached: it has TTL 0, or comes from the hosts file.
+	Pending    time.Time
+	Inventable bool // as in resolve.Dependencies
 
 	resolve.Validity
 	Reason resolve.Reason
