@@ -17,6 +17,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
@@ -154,7 +155,10 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 			}
 		})
 	})
-	for _, name := range []string{"www.example.com.", "none.example.com.", "9.0.0.10.in-addr.arpa.", "hosted.service.consul.", "dangling.service.consul."} {
+
+	// Only the full number of cases reaches every kind of name.
+	kinds := []string{"none.example.com.", "www.example.com.", "9.0.0.10.in-addr.arpa.", "hosted.service.consul.", "dangling.service.consul."}
+	for _, name := range testsize.Pick(nil, kinds[:1], kinds) {
 		if forwarded[name] == 0 {
 			t.Errorf("the fast path never forwarded %s, only %v", name, forwarded)
 		}
