@@ -356,3 +356,16 @@ func TestRedactJoin(t *testing.T) {
 		}
 	}
 }
+
+// An enrolled host whose data directory is gone is told how to return.
+func TestLostDataDirectoryNamesTheEnrolment(t *testing.T) {
+	const advice = "run `muster invite create -node s2 -role server` on another server"
+	for certFile, want := range map[string]bool{"DIR/tls/agent.pem": true, "DIR/own.pem": false} {
+		_, _, err := loadText(t, false, `{"data_dir": "DIR", "node_name": "s2", "server": true,
+			"tls": {"defaults": {"cert_file": "`+certFile+`", "key_file": "DIR/key.pem"}}}`)
+
+		if err == nil || strings.Contains(err.Error(), advice) != want {
+			t.Errorf("without %s: %v; want the advice: %v", certFile, err, want)
+		}
+	}
+}

@@ -2,8 +2,11 @@ package config
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -222,7 +225,20 @@ func (b *builder) checkTLSFiles() {
 				_ = file.Close() // read-only
 				continue
 			}
-			b.problemOnce(d.keyOf[f.setting], "%q cannot be read: %s", f.path, withoutPath(err))
+			b.problemOnce(d.keyOf[f.setting], "%q cannot be read: %s%s", f.path, withoutPath(err), b.enrolAdvice(f.path, err))
 		}
 	}
+}
+
+// enrolAdvice returns what to do if a missing file is the certificate that an enrolment puts into the data directory.
+func (b *builder) enrolAdvice(path string, err error) string {
+	if !errors.Is(err, fs.ErrNotExist) || path != filepath.Join(b.cfg.DataDir, "tls", "agent.pem") {
+		return ""
+	}
+
+	invite := "muster invite create -node " + b.cfg.NodeName
+	if b.cfg.Server {
+		invite += " -role server"
+	}
+	return ". If this host has lost its data, run `" + invite + "` on another server, and `muster enroll` here"
 }
