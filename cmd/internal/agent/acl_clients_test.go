@@ -367,3 +367,31 @@ func TestQueryQuotaOfParallelRequests(t *testing.T) {
 		t.Errorf("%d queries of 32 KiB are stored", len(all))
 	}
 }
+
+// A reload says what a refused token does to each service in the files.
+func TestReloadNamesRefusedServices(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+		server.awaitRoot()
+		server.makeTokens()
+		reload := func(services ...string) string {
+			for _, name := range services {
+				server.write(name+".json", fmt.Sprintf(`{"service": {"name": %q, "address": "192.0.2.1", "token": %q}}`, name, webToken))
+			}
+			_, reply := server.call("PUT", as(rootToken, "/v1/agent/reload"), "")
+			return reply
+		}
+		reload("web")
+		c.everywhere("registered", "web.service.consul", "192.0.2.1")
+
+		server.revoke(webToken)
+		reply := reload("db")
+
+		for _, want := range []string{`DNS keeps service "web" as it was`, `DNS leaves out service "db"`} {
+			if !strings.Contains(reply, want) {
+				t.Errorf("the reply lacks %q: %s", want, reply)
+			}
+		}
+	})
+}

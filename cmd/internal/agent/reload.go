@@ -58,10 +58,16 @@ func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 	snap := a.node.State.Snapshot()
 	for _, s := range next.Services {
 		tokens := a.enforcer.Tokens()
-		if a.enforcer.DeniesService(snap, cmp.Or(string(s.Token), tokens.ForServices()), s.Name) {
-			warnings = append(warnings, fmt.Sprintf("DNS leaves out service %q, because ACLs refuse its registration. "+
-				"Give it a token that may write it; an enrolled host's own token writes only the services of its invitation", s.Name))
+		if !a.enforcer.DeniesService(snap, cmp.Or(string(s.Token), tokens.ForServices()), s.Name) {
+			continue
 		}
+
+		effect := fmt.Sprintf("DNS leaves out service %q", s.Name)
+		if known := snap.Instance(next.NodeName, cmp.Or(s.ID, s.Name)); known != nil && known.Name == s.Name {
+			effect = fmt.Sprintf("DNS keeps service %q as it was last registered", s.Name)
+		}
+		warnings = append(warnings, effect+", because ACLs refuse its registration. "+
+			"Give it a token that may write it; an enrolled host's own token writes only the services of its invitation")
 	}
 	return warnings
 }
