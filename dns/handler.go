@@ -150,6 +150,13 @@ func (h *Handler) Reload(cfg resolve.Config) error {
 	return nil
 }
 
+// IsTooStale reports whether the catalog is too old for the settings, so that all names of ours get SERVFAIL.
+func (h *Handler) IsTooStale() bool {
+	view := h.src.View()
+	usable, _ := h.current.Load().resolver.Freshness(&view)
+	return view.Ready && !usable
+}
+
 // ServeWire answers one query message. ctx limits the wait for recursors and other servers.
 func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	started := time.Now()

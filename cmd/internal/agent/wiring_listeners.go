@@ -97,6 +97,9 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Zones:      &apibackend.ZoneSigner{Config: a.config}, RecordText: update.Text, Readiness: a.node,
 		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler, Series: a.metrics, Logs: a.logs, Logger: a.logs.With("component", "http"),
 	}
+	if a.dns != nil {
+		deps.Readiness = dnsbackend.Readiness{Node: a.node, DNS: a.dns.Handler}
+	}
 	if a.enforcer != nil {
 		deps.ACL = apibackend.ACL(a.enforcer, a.node, a.store, a.metrics.ACL)
 	}
