@@ -18,6 +18,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
@@ -188,7 +189,7 @@ func TestLargeWhileChanging(t *testing.T) {
 			}
 		})
 	}
-	for i := range 200 {
+	for i := range testsize.Pick(40, 40, 200) {
 		begun.Store(int64(i + 1))
 		change(t, state, i%2)
 		applied.Store(int64(i + 1))

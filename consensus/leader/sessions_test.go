@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
 )
 
@@ -370,6 +371,11 @@ func TestLockDelaysAreExact(t *testing.T) {
 		t.Skip("polls through long spans of virtual time")
 	}
 	t.Parallel()
+	delays := []time.Duration{0, time.Millisecond, 40 * time.Millisecond, time.Second}
+	if testsize.Full {
+		delays = append(delays, 15*time.Second)
+	}
+
 	for name, end := range map[string]command.Command{
 		"destroyed": &command.DestroySession{ID: "a"},
 		"node gone": &command.Batch{Commands: []command.Command{
@@ -377,7 +383,7 @@ func TestLockDelaysAreExact(t *testing.T) {
 			&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
 		}},
 	} {
-		for _, delay := range []time.Duration{0, time.Millisecond, 40 * time.Millisecond, 15 * time.Second} {
+		for _, delay := range delays {
 			for _, elections := range []int{0, 3} {
 				t.Run(fmt.Sprintf("%s, %v, %d elections", name, delay, elections), func(t *testing.T) {
 					inTerm(t, func(r *clockRig) {

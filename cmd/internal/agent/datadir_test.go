@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 )
@@ -215,6 +216,9 @@ func TestDamagedFiles(t *testing.T) {
 					continue // only the start can be made to run as another user
 				}
 				t.Run(fmt.Sprintf("%s/%s/%s", role.name, strings.ReplaceAll(file, "/", "_"), damage), func(t *testing.T) {
+					if damage != "one bit flipped" && damage != "locked" {
+						testsize.FullOnly(t)
+					}
 					t.Parallel()
 					s := role.setup
 					s.dataDir = copyDir(t, role.dataDir)

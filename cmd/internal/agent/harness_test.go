@@ -25,6 +25,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/testdisk"
+	"muster/catalog/pkg/testsize"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/view"
@@ -461,13 +462,14 @@ func newQueryLoad(t testing.TB, name string) *queryLoad {
 
 // begin starts querying the agents.
 func (q *queryLoad) begin(agents ...*testAgent) {
+	pause := testsize.Pick(50*time.Millisecond, 10*time.Millisecond, 2*time.Millisecond)
 	for _, a := range agents {
 		ctx, cancel := context.WithCancel(context.Background())
 		var asking sync.WaitGroup
 		asking.Go(func() {
 			for ctx.Err() == nil {
 				q.once(ctx, a)
-				_ = wait.Sleep(ctx, 2*time.Millisecond)
+				_ = wait.Sleep(ctx, pause)
 			}
 		})
 		end := func() { cancel(); asking.Wait() }
