@@ -13,9 +13,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	_ "muster/catalog/pkg/testseed"
+	"muster/catalog/pkg/testseed"
 	"muster/dns/dnstest"
 )
+
+// Several property tests of this package check that their cases reach each path of the cache. Fewer cases miss some.
+func init() { testseed.TryAllCases() }
 
 // TestDenyAllocatesNothing queries names that were never seen before.
 func TestDenyAllocatesNothing(t *testing.T) {

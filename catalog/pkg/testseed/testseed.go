@@ -17,12 +17,14 @@ import (
 func init() {
 	setDefault("rapid.seed", "RAPID_SEED", "1")
 
-	checks := "25"
+	setDefault("rapid.checks", "RAPID_CHECKS", "25")
 	if testsize.Full {
-		checks = "100"
+		TryAllCases()
 	}
-	setDefault("rapid.checks", "RAPID_CHECKS", checks)
 }
+
+// TryAllCases gives a package the cases of the full size by default too. Call it from an init function.
+func TryAllCases() { setDefault("rapid.checks", "RAPID_CHECKS", "100") }
 
 // setDefault sets a flag of rapid, unless its environment variable has done so.
 func setDefault(name, variable, value string) {
