@@ -23,6 +23,7 @@ type backlog struct {
 	// Store.writeMu guards the other fields.
 	untried rowSet        // no save has begun since they changed
 	refused rowSet        // their last save has failed
+	writing bool          // a save has taken rows out of those sets, and has not ended
 	next    chan struct{} // closed when the save that waits for diskMu has ended; nil if none waits
 }
 
@@ -31,7 +32,7 @@ type backlog struct {
 // answers.
 func (ed Editor) change(f func(*edit) error) error {
 	s := ed.store
-	e, err := ed.publish(f)
+	err := ed.publish(f)
 	if err != nil || s.disk == nil {
 		return err
 	}
@@ -39,28 +40,39 @@ func (ed Editor) change(f func(*edit) error) error {
 	if ed.by != nil {
 		s.SyncNow() // a caller waits for both the servers and the disk
 	}
-	if len(e.dirty.services)+len(e.dirty.checks) > 0 {
+	if s.awaitsSave() {
 		s.saveUnlessStuck()
 	}
 	return nil
 }
 
+// awaitsSave reports whether a change is in effect whose save has not ended.
+//
+// A caller also waits for the changes of others. A script may turn maintenance on, give up waiting and try again. The
+// second call changes nothing, but the script relies on its answer, and reboots the host.
+func (s *Store) awaitsSave() bool {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	return len(s.backlog.untried) > 0 || s.backlog.writing
+}
+
 // publish lets f edit the table, publishes the result, and adds it to the backlog.
-func (ed Editor) publish(f func(*edit) error) (*edit, error) {
+func (ed Editor) publish(f func(*edit) error) error {
 	s := ed.store
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 
 	e, err := ed.edit(f)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	s.commit(e)
 	if s.disk != nil {
 		e.addKeys(s.backlog.untried)
 	}
-	return e, nil
+	return nil
 }
 
 // edit returns the changes that f makes, with their author. The caller holds writeMu.
@@ -79,8 +91,7 @@ func (ed Editor) edit(f func(*edit) error) (*edit, error) {
 func (ed Editor) changeIfSaved(row rowKey, f func(*edit) error) error {
 	s := ed.store
 	if s.disk == nil {
-		_, err := ed.publish(f)
-		return err
+		return ed.publish(f)
 	}
 
 	f = s.unlessRemovedMeanwhile(row, f)
@@ -237,6 +248,7 @@ func (s *Store) saveRows(set rowSet) error {
 	for key := range set {
 		e.mark(key)
 	}
+	s.backlog.writing = len(set) > 0
 	clear(set)
 	files := s.disk.filesOf(e)
 	s.writeMu.Unlock()
@@ -245,6 +257,8 @@ func (s *Store) saveRows(set rowSet) error {
 
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
+
+	s.backlog.writing = false
 	if err != nil {
 		e.addKeys(s.backlog.refused)
 		s.saveErr.Store(&err)

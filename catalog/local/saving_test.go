@@ -114,6 +114,36 @@ func TestTheFirstCallerOfAStuckDiskReturns(t *testing.T) {
 	})
 }
 
+func TestARepeatedCallWaitsForTheSaveOfTheFirst(t *testing.T) {
+	maintain := func(s *Store) error { return s.SetMaintenance("", true, "", 0) }
+
+	for name, earlier := range map[string]func(*Store) error{
+		"its file is being written":      func(*Store) error { return nil },
+		"it waits behind a registration": func(s *Store) error { return s.Register(svc("a"), false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				dir := t.TempDir()
+				s := open(t, dir)
+				resume := stallDisk(s)
+
+				inBackground(func() error { return earlier(s) })
+				first := inBackground(func() error { return maintain(s) })
+				second := inBackground(func() error { return maintain(s) })
+				if len(second) > 0 {
+					t.Error("the second call has returned, and a crash would still undo the maintenance")
+				}
+
+				resume()
+				must(t, <-first, <-second, s.Unsaved())
+				if open(t, dir).Check(catalog.NodeMaintenance) == nil {
+					t.Error("a restart finds no maintenance")
+				}
+			})
+		})
+	}
+}
+
 func TestASlowDiskIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
