@@ -149,7 +149,9 @@ func (d *planner) plan() plan {
 	for _, s := range p.steps {
 		s.writes.addKeys(p.differing)
 	}
-	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.contains(s.writes) || d.awaitsTags(s) })
+	p.steps = slices.DeleteFunc(p.steps, func(s step) bool {
+		return d.done.contains(s.writes) || d.awaitsTags(s) || d.awaitsInstance(s)
+	})
 	slices.SortFunc(p.steps, func(a, b step) int {
 		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.key, b.key), compareBool(a.checksOnly, b.checksOnly), cmp.Compare(a.secret, b.secret))
 	})

@@ -108,11 +108,23 @@ func (s step) withToken(secret string) step {
 	return s
 }
 
+// isKeptOut reports whether the catalog lacks an instance whose registration is refused.
+func (d *planner) isKeptOut(serviceID string) bool {
+	return serviceID != "" && d.have.instances[serviceID] == nil && d.refused.has(rowKey{instance: serviceID})
+}
+
+// awaitsInstance reports whether a step registers checks for an instance that is kept out. The servers would not find
+// that instance. The syncer would then doubt its copy, and write all rows of the node again in every pass.
+func (d *planner) awaitsInstance(s step) bool {
+	return s.checksOnly && d.isKeptOut(s.service)
+}
+
 // healthFallback returns the steps that keep the catalog's health right while a registration is refused.
 func (d *planner) healthFallback(r *command.Register) []step {
 	var steps []step
 	for _, want := range r.Checks {
 		have := d.have.checks[want.ID]
+		steps = append(steps, d.moveFallback(want, have)...)
 
 		switch {
 		case want.IsMaintenance():
@@ -134,6 +146,24 @@ func (d *planner) healthFallback(r *command.Register) []step {
 	return steps
 }
 
+// moveFallback removes a check from its former owner, once its move has been refused.
+//
+// A move needs write on both owners. If web and db each have a token for their own name, neither can move a check from
+// web to db. But web's token can remove it, and db's can then register it. Otherwise web would keep the row for ever.
+// Waiting for the refusal lets web get the check's successor first.
+func (d *planner) moveFallback(want, have *catalog.Check) []step {
+	if have == nil || have.ServiceID == want.ServiceID || !d.refused.has(rowKey{check: want.ID}) {
+		return nil
+	}
+	if sent := d.unconfirmed.checks[want.ID]; sent != nil && sent.ServiceID == want.ServiceID {
+		return nil // its stand-in has moved, and the copy lags
+	}
+
+	s := d.removeCheck(want.ID)
+	s.isFallback = true
+	return []step{s}
+}
+
 // resultFallback lets the node's token write the result of a check that the catalog has.
 func (d *planner) resultFallback(want, have *catalog.Check) []step {
 	outputDue := d.sendOutputs && want.Output != have.Output
@@ -152,17 +182,36 @@ func (d *planner) resultFallback(want, have *catalog.Check) []step {
 	return []step{s}
 }
 
-// needsFallback reports whether a check that the catalog lacks has a result, and an owner there that the result concerns.
+// needsFallback reports whether the catalog has the owner of a check that it lacks, and would show that owner's health
+// wrongly without the check.
+//
+// A check without a result takes no running instance out, unless it replaces another. The removal of a failing check
+// would otherwise make a dead instance look healthy until the successor's first result.
 func (d *planner) needsFallback(c *catalog.Check) bool {
-	hasOwner := c.ServiceID == "" || d.have.instances[c.ServiceID] != nil
-	return hasOwner && d.hasResult[c.ID]
+	if c.ServiceID != "" && d.have.instances[c.ServiceID] == nil {
+		return false
+	}
+	if d.hasResult[c.ID] {
+		return true
+	}
+	return d.hasOwnToken(c) && d.losesCheck(c.ServiceID)
+}
+
+// losesCheck reports whether the plan removes a check of an instance, or of the node if serviceID is empty.
+func (d *planner) losesCheck(serviceID string) bool {
+	for _, c := range d.snapshot.ChecksOfInstance(d.node.Name, serviceID) {
+		if d.have.checks[c.ID] != nil && d.want.checks[c.ID] == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // removalFallback removes the instance of a failing check that no token can register, because nothing else takes it out
 // of DNS. The instance does not return without the check, because both come in one command.
 func (d *planner) removalFallback(c *catalog.Check) []step {
 	hasFailed := health.Confirmed(c) && c.Condition != health.Pending // a pending one only needs more successes
-	if c.ServiceID == "" || !hasFailed {
+	if c.ServiceID == "" || !d.hasResult[c.ID] || !hasFailed {
 		return nil
 	}
 

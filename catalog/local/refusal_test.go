@@ -36,11 +36,14 @@ func (g *aclReplica) Apply(ctx context.Context, c command.Command) (command.Resu
 const writesWeb = `service "web" { policy = "write" }`
 
 // withACLs runs f with the passing instance "a", which has the token "web" and the check "c". grant changes the rules of a token.
-func withACLs(t *testing.T, f func(b *fixture, grant func(secret, rules string))) {
+func withACLs(t *testing.T, f func(b *fixture, grant func(secret, rules string)), tune ...func(*Config, *SyncConfig, *fixture)) {
 	g := &aclReplica{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
-	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
+	inBubble(t, func(cfg *Config, sc *SyncConfig, b *fixture) {
 		g.replica, sc.Applier = b.replica, g
 		sc.ACLs = onlyToken("")
+		for _, change := range tune {
+			change(cfg, sc, b)
+		}
 	}, func(b *fixture) {
 		def := svc("a", ttl("c"))
 		def.Token = "web"

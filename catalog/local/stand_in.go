@@ -38,7 +38,7 @@ func (d *planner) hasOwnToken(c *catalog.Check) bool {
 func (d *planner) standIns() map[string][]*catalog.Check {
 	out := map[string][]*catalog.Check{}
 	for _, c := range d.want.checks {
-		if d.hasOwnToken(c) && d.serversMayLack(c) {
+		if d.hasOwnToken(c) && d.needsStandIn(c) {
 			out[c.ServiceID] = append(out[c.ServiceID], standIn(c))
 		}
 	}
@@ -49,14 +49,23 @@ func (d *planner) standIns() map[string][]*catalog.Check {
 	return out
 }
 
-// serversMayLack reports whether the copy lacks a check, or shows one that may be gone already.
-func (d *planner) serversMayLack(c *catalog.Check) bool {
-	if d.have.checks[c.ID] == nil || d.copyIs == copyOutdated {
+// needsStandIn reports whether the copy lacks a check, or shows one that may be gone already.
+//
+// A mere doubt is not enough if the servers may have the check with its observers. A stand-in would drop their results.
+// The check would then start as critical again, which takes a healthy instance out and ends the sessions that need it.
+func (d *planner) needsStandIn(c *catalog.Check) bool {
+	instance, written := d.unconfirmed.instances[c.ServiceID]
+	removed := written && instance == nil // with its checks
+	if removed || d.isKeptOut(c.ServiceID) {
 		return true
 	}
 
-	instance, written := d.unconfirmed.instances[c.ServiceID]
-	return written && instance == nil // removed, with its checks
+	have := d.have.checks[c.ID]
+	if last := cmp.Or(d.unconfirmed.checks[c.ID], have); last != nil && last.Definition != nil {
+		return false
+	}
+
+	return have == nil || d.copyIs == copyOutdated
 }
 
 // standInStep returns the step that gives a stand-in to an owner that the catalog has already.

@@ -8,6 +8,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/state"
 )
 
 // ownTokenCheck returns the check "own" with the token "own", which may write nothing until a test grants it.
@@ -182,6 +183,138 @@ func TestARefusedCheckCountsIfItFailsFromItsStart(t *testing.T) {
 		b.report(t, "added", catalog.Critical)
 		if b.isAnswered("a") {
 			t.Error("the instance stays in the answers, although its check has never passed")
+		}
+	})
+}
+
+func TestADeniedSuccessorKeepsAFailedInstanceOut(t *testing.T) {
+	withACLs(t, func(b *fixture, _ func(secret, rules string)) {
+		b.report(t, "c", catalog.Critical)
+		b.with(func() {
+			b.before = func(command.Command) error {
+				if b.isAnswered("a") {
+					t.Error("the instance is in the answers between two writes")
+				}
+				return nil
+			}
+		})
+
+		must(t, b.store.Register(webService("a", ownTokenCheck("")), true))
+		pause(time.Minute)
+
+		b.want(t, "c", "")
+		if b.isAnswered("a") {
+			t.Error("the instance is back in the answers, although no check has passed")
+		}
+	})
+}
+
+func TestACheckMovesBetweenServicesWithDifferentTokens(t *testing.T) {
+	for name, token := range map[string]acl.Secret{"its service's token": "", "a denied token of its own": "own"} {
+		t.Run(name, func(t *testing.T) {
+			withACLs(t, func(b *fixture, grant func(secret, rules string)) {
+				grant("db", `service "db" { policy = "write" }`)
+				must(t, b.store.Register(catalog.ServiceDefinition{ID: "b", Name: "db", Token: "db"}, false))
+				pause(soon)
+
+				moved := ttl("c")
+				moved.ServiceID = "b"
+				moved.Token = token
+				must(t, b.store.DeregisterCheck("c"), b.store.RegisterCheck(moved))
+
+				for _, status := range []catalog.Status{catalog.Critical, catalog.Passing, catalog.Critical} {
+					b.report(t, "c", status)
+					pause(3 * deniedPause)
+					if got := b.isAnswered("b"); got != status.Healthy() {
+						t.Errorf("the check is %s, and the instance is in the answers: %v", status, got)
+					}
+				}
+
+				if left := b.state.Snapshot().ChecksOfInstance(self.Name, "a"); len(left) > 0 {
+					t.Errorf("the former service still has %+v", left[0])
+				}
+
+				before := b.applied()
+				pause(10 * time.Minute)
+				if b.applied() != before {
+					t.Errorf("%d writes while nothing changed", b.applied()-before)
+				}
+			})
+		})
+	}
+}
+
+func TestAStandInNeverReplacesACheckWithObservers(t *testing.T) {
+	observed := catalog.CheckDefinition{ID: "own", Token: "own", TCP: "10.0.0.9:80", Interval: time.Second, Observers: 3}
+
+	for name, copyHasCheck := range map[string]bool{"the copy has the check": true, "the check is only sent": false} {
+		t.Run(name, func(t *testing.T) {
+			var copied *state.Snapshot
+			withACLs(t, func(b *fixture, grant func(secret, rules string)) {
+				grant("own", writesWeb)
+				pause(time.Second)
+				if !copyHasCheck {
+					copied = b.state.Snapshot()
+				}
+
+				must(t, b.store.Register(webService("b", observed), false))
+				b.report(t, "own", catalog.Passing)
+				pause(time.Second)
+				if copyHasCheck {
+					copied = b.state.Snapshot()
+				}
+
+				defined := b.state.Snapshot().Check(self.Name, "own").DefinedIndex
+				lock := catalog.Session{ID: self.ID, Node: self.Name, ServiceChecks: []string{"own"}, Behavior: catalog.ReleaseKeys}
+				_, err := b.replica.Apply(t.Context(), &command.CreateSession{Session: lock})
+				must(t, err)
+
+				// The servers do not find the row of this result, so the syncer writes all rows again.
+				_, err = b.replica.Apply(t.Context(), &command.Deregister{Node: self.Name, ServiceID: "a"})
+				must(t, err)
+				b.report(t, "c", catalog.Critical)
+				pause(2 * time.Second)
+				b.want(t, "c", catalog.Critical)
+
+				if got := b.state.Snapshot().Check(self.Name, "own"); got.DefinedIndex != defined {
+					t.Errorf("the check was defined anew, which drops its observers' results: %+v", got)
+				}
+				if sessions, _ := b.state.Snapshot().Sessions(); len(sessions) != 1 {
+					t.Error("the session has ended, although its check has never failed")
+				}
+			}, lagging(&copied))
+		})
+	}
+}
+
+func TestACheckWaitsForItsRefusedInstance(t *testing.T) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
+		grant("own", `node "n1" { policy = "write" } service "db" { policy = "write" }`)
+		observed := catalog.CheckDefinition{ID: "own", Token: "own", TCP: "10.0.0.9:80", Interval: time.Second, Observers: 3}
+		db := catalog.ServiceDefinition{ID: "b", Name: "db", Token: "db", Checks: []catalog.CheckDefinition{observed}}
+		must(t, b.store.Register(db, false))
+		pause(time.Minute)
+
+		before := b.applied()
+		pause(time.Minute)
+		if b.applied() != before {
+			t.Errorf("%d writes while nothing changed", b.applied()-before)
+		}
+
+		b.with(func() {
+			b.before = func(command.Command) error {
+				if b.isAnswered("b") {
+					t.Error("the instance is in the answers before its first result")
+				}
+				return nil
+			}
+		})
+		grant("db", `service "db" { policy = "write" }`)
+		pause(2 * deniedPause)
+
+		b.refuses(t, 0)
+		if !b.store.ServiceSynced(b.state.Snapshot(), "b") {
+			t.Errorf("the token is valid now, and the catalog has %+v", b.state.Snapshot().Check(self.Name, "own"))
 		}
 	})
 }
