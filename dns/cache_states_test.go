@@ -1,6 +1,7 @@
 package dns_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
@@ -481,4 +482,33 @@ func TestFullRepliesMatchSlowPath(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A signed answer that does not fit is truncated on the fast path, with the same bytes as on the slow path.
+func TestTruncatedSignedAnswersAreCached(t *testing.T) {
+	rows := catalogOf(t, 1, 12)
+	src := newAgentSource(rows)
+	src.signing = newSigningServer(t, rows, nil).keys
+	a := newAgent(t, src, nil)
+	stranger := netip.MustParseAddr("10.0.0.5")
+
+	truncated := map[bool]int{}
+	for size := uint16(512); size <= 1232; size++ {
+		query := dnstest.PackQueryWith(t, "s0.service.consul. SRV", func(m *mdns.Msg) { m.SetEdns0(size, true) })
+		want := exchange(&dnstest.Writer{From: stranger, OverUDP: true}, a.Handler, query)
+		isTruncated := unpack(t, want).Truncated
+		truncated[isTruncated]++
+
+		got, fast := a.serve(query, stranger)
+
+		// The slow path estimates the size, so it also truncates an answer that would just fit.
+		differs := unpack(t, got).Truncated && !bytes.Equal(got, want)
+		if differs || (isTruncated && !fast) {
+			t.Fatalf("%d bytes: fast path: %v\n%s\nslow path:\n%s", size, fast, unpack(t, got), unpack(t, want))
+		}
+	}
+
+	if truncated[true] == 0 || truncated[false] == 0 {
+		t.Errorf("the sizes are on one side of the limit: %v", truncated)
+	}
 }

@@ -29,6 +29,10 @@ func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a res
 	defer cancel()
 
 	questions := addressQuestions(targets)
+	if a.Instances >= h.large.minInstances { // workers never cache this answer, so each query would read all targets
+		questions = questions[:min(len(questions), maxTargetLookups)]
+	}
+
 	found := make([][]dns.RR, len(questions))
 	var asking sync.WaitGroup
 	lookups := 0

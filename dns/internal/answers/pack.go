@@ -55,6 +55,9 @@ func (b *Buffers) Pack(q *Query, m *dns.Msg, a *resolve.Answer, deps *resolve.De
 			return nil
 		}
 	}
+	if a.Signed {
+		resp.required = resp.endOfAuthority() + resp.keep*uint32(resp.maxRecord)
+	}
 	resp.MaxSize = uint16(min(len(resp.data), math.MaxUint16))
 	if records != nil && draws[0].Keep < len(records) {
 		resp.MaxSize = math.MaxUint16
@@ -114,6 +117,16 @@ func (resp *Response) findSerial() bool {
 		off = end
 	}
 	return true
+}
+
+// endOfAuthority returns where the additional section of the fixed part begins. findSerial has checked the records.
+func (resp *Response) endOfAuthority() uint32 {
+	head, _ := wire.ReadHeader(resp.data)
+	off := wire.HeaderSize + int(resp.name) + 4
+	for range int(head.Counts[1]) + int(head.Counts[2]) {
+		_, off, _ = wire.NextRecord(resp.data, off)
+	}
+	return uint32(off)
 }
 
 // packer packs selectable records one by one, each as if it directly followed the fixed part of the message.

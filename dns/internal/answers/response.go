@@ -33,6 +33,7 @@ type Response struct {
 	Unsigned            bool   // the client wants signatures, and no server is in reach
 	selection           *selection
 	Choice              *balance.Lottery // if set, each reply is the response for a winner; data has just the question
+	required            uint32           // if it is signed: the size of a reply without the additional section
 	Cell                int              // metrics cell
 	OldCopy             string           // the datacenter whose age the first extended error gives, if any
 	Instances           int              // as in resolve.Answer
@@ -128,16 +129,24 @@ type ReplyParams struct {
 func (resp *Response) Write(msg []byte, q *Query, to *ReplyParams, p *balance.Picker) int {
 	errors := resp.data[resp.fixed:resp.errors]
 	space := to.Limit - int(resp.fixed) - q.OPTSize(errors)
-	if space < int(resp.maxRecord) {
-		return 0
-	}
-	writeHeader(msg, resp.data, to.Recursion)
 	n := q.End()
-	if resp.signed && space < int(resp.keep)*int(resp.maxRecord) && to.MarkTC { // a part of a signed RRset is invalid
+
+	// A part of a signed RRset is invalid, so the client gets no record and asks again over TCP.
+	if resp.signed && to.MarkTC && int(resp.required)+q.OPTSize(errors) > to.Limit {
+		if n+q.OPTSize(errors) > to.Limit {
+			return 0
+		}
+
+		writeHeader(msg, resp.data, to.Recursion)
 		msg[2] |= wire.BitTC
 		clear(msg[6:wire.HeaderSize])
 		return q.PutOPT(msg, n, errors)
 	}
+
+	if space < int(resp.maxRecord) {
+		return 0
+	}
+	writeHeader(msg, resp.data, to.Recursion)
 	n += copy(msg[n:], resp.data[n:resp.fixed])
 	if resp.serial > 0 {
 		binary.BigEndian.PutUint32(msg[resp.serial:], to.Serial)
