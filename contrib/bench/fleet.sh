@@ -24,7 +24,7 @@
 # all that passes the loopback interface, so other programs must not use it.
 #
 # With -enrolled as the first flag it shows what security costs. That is short for -agents 100 -enrolled -parts pause,changes
-# -settle 20s, beside the release c9809584. The four clusters run one after the other, in about six minutes. They need two
+# -settle 20s, beside the last release. The four clusters run one after the other, in about six minutes. They need two
 # cores that do nothing else.
 #
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
@@ -57,16 +57,11 @@ case ${1:-} in
     set -- "$@" -consul "${CONSUL:-}"
     ;;
   -enrolled)
-    release=c9809584
+    release=$last_release
     set -- -agents 100 -parts pause,changes -settle 20s "$@"
     ;;
 esac
-if [ -z "${RELEASED:-}" ]; then
-  RELEASED=$tmp/build/released
-  mkdir "$tmp/tree"
-  git archive "$release" | tar -x -C "$tmp/tree"
-  CGO_ENABLED=0 go build -C "$tmp/tree" -trimpath -o "$RELEASED" ./cmd/muster
-fi
+RELEASED=${RELEASED:-$(program_of_release "$release")}
 [ "$RELEASED" != none ] || RELEASED=''
 
 supervise "$tmp/build/fleet" -muster "$MUSTER" -released "$RELEASED" -dir "$tmp/agents" "$@"
