@@ -246,6 +246,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 		}
 		forgotten, other := clients[0], clients[1]
 		server.resolves("at first", "web.service.consul", "192.0.2.1 192.0.2.2")
+		server.shows("/v1/health/node/c1", 200, "serfHealth") // a session needs it
 		viaAgent, err := forgotten.selfClient("")
 		if err != nil {
 			t.Fatal(err)
