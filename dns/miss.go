@@ -36,6 +36,9 @@ type Miss struct {
 	ticket balance.Ticket
 }
 
+// IsDrawn reports whether the cache has drawn the query's answer. It must then not see the query again.
+func (m Miss) IsDrawn() bool { return m.ticket != 0 }
+
 // Missed describes the query of the last call of [Cache.Answer], if that did not answer it.
 func (c *Cache) Missed() Miss { return c.missed }
 

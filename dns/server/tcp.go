@@ -73,7 +73,7 @@ func (s *Server) serveConn(c *clientConn) {
 	defer replies.Wait()
 	r := bufio.NewReaderSize(c, maxQuery+2)
 	pipeline := make(chan struct{}, c.limits.Pipeline)
-	var left leftOver // the cache sees a query only once, because it may have drawn its answer
+	var left leftOver
 	for {
 		err := s.await(c, r)
 		var query []byte
@@ -330,7 +330,7 @@ func newTCPCaches(h *dns.Handler) []*tcpCache {
 
 // leftOver describes the first query that a cache has not answered.
 type leftOver struct {
-	missed bool // false if the cache has not seen it
+	missed bool // it needs the slow path; otherwise the cache gets it next
 	dns.Miss
 }
 
@@ -357,7 +357,9 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 			return out, leftOver{}
 		}
 		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client); !ok {
-			return out, leftOver{missed: true, Miss: d.cache.Missed()}
+			// This batch may only have run out of time for building. So the query starts the next one, if it can.
+			miss := d.cache.Missed()
+			return out, leftOver{missed: miss.IsDrawn(), Miss: miss}
 		}
 		_, _ = r.Discard(2 + len(query)) // cannot fail: the bytes are buffered
 	}
