@@ -15,7 +15,7 @@ export async function page(browser, options) {
   context.setDefaultTimeout(timeout);
   const view = await context.newPage();
   const errors = [];
-  view.on("console", (m) => { if (["error", "warning"].includes(m.type())) errors.push(`${m.type()}: ${m.text()}`); });
+  view.on("console", (m) => { if (["error", "warning"].includes(m.type())) errors.push(`${m.type()}: ${m.text()} ${m.location().url}`); });
   view.on("pageerror", (error) => errors.push(`thrown: ${error.stack}`));
   await view.exposeFunction("violated", (text) => { errors.push(`policy: ${text}`); });
   await view.addInitScript(() => document.addEventListener("securitypolicyviolation", (e) => window.violated(`${e.violatedDirective} ${e.blockedURI}`)));

@@ -147,6 +147,9 @@ export const steps = {
       await empty.put("/v1/agent/service/register", { Name: "web", Port: 8080 });
       await row(view, "web").waitFor();
       await view.getByText("No services yet").waitFor({ state: "detached" });
-    } finally { await empty.stop(); }
+    } finally {
+      await view.goto("about:blank"); // an open page would report the errors of an agent that stops
+      await empty.stop();
+    }
   },
 };
