@@ -119,8 +119,11 @@ func (c *Cache) Begin() {
 	if !usable {
 		return
 	}
-	in, now := inputs{set, view.Access, view.Signing, stale}, view.Snapshot.Generation()
-	if in != c.inputs || !now.SameWatches(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
+
+	in := inputs{set, view.Access, view.Signing, stale}
+	now := view.Snapshot.Generation()
+	signedTooLate := c.signing != nil && clockSetBack(before, c.now)
+	if in != c.inputs || !now.SameWatches(c.generation) || signedTooLate {
 		c.clear()
 	}
 	if now != c.generation {
@@ -273,14 +276,15 @@ func (c *Cache) miss(hash uint64, v variant, path *metrics.Path) *answers.Respon
 		return nil
 	}
 
+	mixed := v.mix(hash)
 	var outdated *answers.Response
-	if s := c.table.Find(v.mix(hash), c.query.WireKey()); s != nil {
+	if s := c.table.Find(mixed, c.query.WireKey()); s != nil {
 		outdated = s.Response
 	}
 
 	resp := c.compileShared(outdated, v)
 	if resp != nil {
-		c.store(v.mix(hash), resp)
+		c.store(mixed, resp)
 	}
 	return resp
 }

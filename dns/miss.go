@@ -46,7 +46,7 @@ type ticketKey struct{}
 
 // WithMiss returns a context for [Handler.ServeWire].
 func WithMiss(ctx context.Context, m Miss) context.Context {
-	if m.ticket == 0 {
+	if !m.IsDrawn() {
 		return ctx
 	}
 	return context.WithValue(ctx, ticketKey{}, m.ticket)

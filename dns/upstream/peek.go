@@ -36,7 +36,7 @@ func (r *Resolver) peek(key []byte, now time.Time) peeked {
 	switch age := max(now.Sub(e.put), 0); {
 	case e.fresh(age) && !e.due(age):
 		return peeked{entry: e, age: e.countdown(age)}
-	case e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(name)):
+	case rt.servesExpired(e, age, name):
 		return peeked{entry: e, expired: true}
 	}
 	return peeked{}

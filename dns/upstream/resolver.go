@@ -147,7 +147,7 @@ func (r *Resolver) Cached(q Question) (Reply, bool) {
 			r.renew(rt.newFlight(q, netip.Addr{}))
 		}
 		r.metrics.Hit()
-	case e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(q.name)):
+	case rt.servesExpired(e, age, q.name):
 		r.metrics.LookedUp("stale")
 	default:
 		return Reply{}, false
@@ -164,10 +164,12 @@ func (r *Resolver) Has(q Question) bool {
 	}
 
 	age := time.Since(e.put)
-	if e.fresh(age) {
-		return true
-	}
-	return e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(q.name))
+	return e.fresh(age) || rt.servesExpired(e, age, q.name)
+}
+
+// servesExpired reports whether the expired entry for a name is answered without a wait for the upstreams.
+func (rt *routes) servesExpired(e *entry, age time.Duration, name []byte) bool {
+	return e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(name))
 }
 
 // hopeless reports whether the upstreams cannot be expected to renew an expired entry. One that is always overdue counts
