@@ -38,8 +38,27 @@ type configFile struct {
 // subdirectories. Errors surface when the files are loaded.
 func ReadFiles(paths []string) *Files { return readFiles(paths, readFile) }
 
-// Afresh reads the same paths again.
-func (f *Files) Afresh() *Files { return ReadFiles(f.paths) }
+// Afresh reads the same paths again. A pipe without a writer keeps its text.
+func (f *Files) Afresh() *Files {
+	before := f.byPath()
+	var warnings []string
+
+	next := readFiles(f.paths, func(path string, info fs.FileInfo) configFile {
+		if info.Mode()&fs.ModeNamedPipe == 0 {
+			return readFile(path, info)
+		}
+
+		text, err := readPipeAgain(path, pipeTimeout)
+		if was := before[path]; was.pipe && errors.Is(err, errNoWriter) {
+			warnings = append(warnings, path+": "+err.Error()+", so its last text stays")
+			return was
+		}
+		return configFile{path: path, text: text, err: err, pipe: true}
+	})
+
+	next.warnings = append(next.warnings, warnings...)
+	return next
+}
 
 // Again returns what the paths hold now. It is cheap enough to poll: it reads no unchanged file, and no pipe.
 func (f *Files) Again() *Files {
