@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/catalog/internal/btree"
@@ -152,7 +153,10 @@ func (t *Tables) replaceReferences(old, now []string) {
 }
 
 // New returns tables that hold only the built-in objects.
-func New() Tables { return Load(0, nil, nil, nil) }
+func New() Tables { return onlyBuiltins() }
+
+// onlyBuiltins parses the built-in policies once. Tables are immutable, so all callers can share the result.
+var onlyBuiltins = sync.OnceValue(func() Tables { return Load(0, nil, nil, nil) })
 
 // Load builds tables from existing rows, such as a snapshot's. It modifies the rows.
 func Load(bootstrapped uint64, tokens []*Token, policies []*Policy, roles []*Role) Tables {
