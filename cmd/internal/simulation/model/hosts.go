@@ -34,6 +34,7 @@ type host struct {
 	startTime time.Duration // how long it takes to become current
 	current   bool          // it has all changes that the model has expired
 	witnessed []period      // when it was current, since it last lost its data
+	vanished  time.Time     // when its host last lost power
 }
 
 type period struct{ from, to time.Time }
@@ -172,6 +173,8 @@ func (w *World) Stopped(label string, servicesRun bool) {
 	h, within := w.hosts[label], w.deathTime(DeathTime)
 	if servicesRun {
 		within += GraceTime
+	} else {
+		h.vanished = time.Now()
 	}
 	h.started = time.Time{}
 	h.fallBehind()
@@ -256,6 +259,12 @@ func (w *World) MayLack(server string, at time.Time, canCopy bool) bool {
 	if slices.ContainsFunc(w.elections, func(t time.Time) bool { return !t.Before(at) && t.Sub(at) < ChangeTime }) {
 		return true
 	}
+
+	// After a power cut, the saved state may be older than the saved history. A snapshot then hides all that came before.
+	if h := w.hosts[server]; h != nil && !canCopy && at.Before(h.vanished) {
+		return true
+	}
+
 	for _, h := range w.hosts {
 		saw := slices.ContainsFunc(h.witnessed, func(p period) bool { return !at.Before(p.from) && (p.to.IsZero() || at.Before(p.to)) })
 		if saw && (h.Label == server || canCopy && h.Server && h.Datacenter == Home) {
