@@ -13,6 +13,11 @@ function register(agent, Name, ID, Status) {
   return agent.put("/v1/agent/service/register", { Name, ID, Check: { CheckID: ID, TTL: "1h", Status } });
 }
 
+// registerOn registers an instance of the service "mail" on a node without an agent.
+function registerOn(agent, Node, ID, Status, Output = "", Address = "192.0.2.1") {
+  return agent.put("/v1/catalog/register", { Node, Address, Service: { ID, Service: "mail", Port: 8080 }, Check: { Name: ID, ServiceID: ID, Status, Output } });
+}
+
 function serviceStrip(view) {
   return view.getByRole("table", { name: "Health over time" }).locator("tr[data-key]", { hasText: "the service" }).locator(".strip");
 }
@@ -93,6 +98,28 @@ export const steps = {
     await view.locator(".head", { hasText: "3 of 4 critical" }).locator(".badge", { hasText: "degraded" }).waitFor();
     await eventually(async () => assert.equal(await serviceStrip(view).locator("span").last().getAttribute("class"), "degraded"));
     await look("degraded");
+  },
+
+  async "a failure comes before maintenance on the pages of services and nodes"({ view, agent }) {
+    await registerOn(agent, "drained", "mail-1", "passing");
+    await agent.put("/v1/catalog/register", { Node: "drained", Address: "192.0.2.1", Check: { CheckID: "_node_maintenance", Name: "drain", Status: "critical" } });
+    await registerOn(agent, "sick", "mail-2", "passing");
+    await agent.put("/v1/catalog/register", { Node: "sick", Address: "192.0.2.1", Check: { CheckID: "_service_maintenance:mail-2", ServiceID: "mail-2", Name: "maint", Status: "critical" } });
+    await registerOn(agent, "sick", "mail-3", "critical", "queue is full");
+    const shows = (links, want) => eventually(async () => assert.deepEqual(await links.allTextContents(), want));
+
+    await visit(view, agent.base, "#/services/mail");
+    await shows(view.getByRole("table", { name: "Instances of" }).getByRole("link"), ["mail-3", "mail-1", "mail-2"]);
+    await view.locator(".pane pre", { hasText: "queue is full" }).waitFor();
+
+    await visit(view, agent.base, "#/nodes/sick");
+    await shows(view.locator("table.plain a"), ["mail-3", "mail-2"]);
+
+    await visit(view, agent.base, "#/nodes");
+    await shows(view.locator("table.list a", { hasText: /sick|drained/ }), ["sick", "drained"]);
+    await view.getByText(/^3 of 3 nodes, [12] with failures, 1 in maintenance$/).waitFor(); // other steps leave failures on web1
+
+    for (const Node of ["drained", "sick"]) await agent.put("/v1/catalog/deregister", { Node });
   },
 
   async "an instance shows the output of its tag rule's check"({ view, agent, look }) {

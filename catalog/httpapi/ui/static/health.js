@@ -34,9 +34,9 @@ const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
 const urgency = ["passing", "maintenance", "warning", "degraded", "critical"];
 
-// byUrgency sorts the services that are down first, then those with some trouble.
+// byUrgency sorts services, instances or nodes: what is down comes first, and maintenance after all that fails.
 export function byUrgency(a, b) {
-  return urgency.indexOf(b.status) - urgency.indexOf(a.status) || compare(a.name, b.name);
+  return urgency.indexOf(b.status) - urgency.indexOf(a.status) || compare(a.name, b.name) || compare(a.node, b.node);
 }
 
 // moreUrgent is like worse, for the checks of different instances: the failure of one matters more than the maintenance
@@ -73,9 +73,9 @@ export function ago(then, now) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
-// order sorts by status, worst first, and then by name and node.
+// order sorts the checks of one instance or node. The check that decides its status comes first.
 export function order(a, b) {
-  return ranks.indexOf(b.status) - ranks.indexOf(a.status) || compare(a.name, b.name) || compare(a.node, b.node);
+  return ranks.indexOf(b.status) - ranks.indexOf(a.status) || compare(a.name, b.name);
 }
 
 // address joins a host and a port. Port 0 is omitted.

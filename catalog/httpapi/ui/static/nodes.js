@@ -4,7 +4,7 @@ import { follow, get, noResults } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
-import { address, matches, memberStatus, milliseconds, order, roundTrip, statusOf, worse, worst } from "./health.js";
+import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -66,7 +66,7 @@ function nodeHealth(node) {
   return { status: worst([own ? statusOf(own) : "passing", failing ? "warning" : "passing"]), failing };
 }
 
-const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || order(a, b);
+const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || byUrgency(a, b);
 
 export function nodesPage(app, route) {
   const list = new List({
@@ -85,9 +85,11 @@ export function nodesPage(app, route) {
     }));
     const near = (n) => (n.self ? -1 : n.rtt ?? Infinity);
     const wanted = all.filter((n) => (!tools.failing || n.status !== "passing") && matches(tools.words, [n.name, n.address]))
-      .sort(sort.value === "rtt" ? (a, b) => (near(a) === near(b) ? order(a, b) : near(a) - near(b)) : byFailures);
-    const failing = all.filter((n) => n.status !== "passing").length;
-    tools.setCount(`${wanted.length} of ${all.length} nodes${failing ? `, ${failing} with failures` : ""}`);
+      .sort(sort.value === "rtt" ? (a, b) => (near(a) === near(b) ? byUrgency(a, b) : near(a) - near(b)) : byFailures);
+    const held = all.filter((n) => n.status === "maintenance").length;
+    const failing = all.filter((n) => n.status !== "passing").length - held;
+    const counts = [`${wanted.length} of ${all.length} nodes`, failing && `${failing} with failures`, held && `${held} in maintenance`];
+    tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
   }
   show();
@@ -115,7 +117,7 @@ export function nodePage(app, route) {
     const instances = [...node?.instances.values() ?? []].map((i) => {
       const cause = worse(causes.get(""), causes.get(i.id));
       return { ...i, name: i.id, cause, status: cause ? statusOf(cause) : "passing" };
-    }).sort(order);
+    }).sort(byUrgency);
     redraw(body,
       h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(health.status),
         health?.failing > 0 && h("span", { class: "bad" }, `${health.failing} of ${instances.length} instances are critical`)),

@@ -2,7 +2,7 @@
 
 import { get, path, noResults } from "./api.js";
 import { badge, facts, h, instanceID, redraw, tags, coalesce } from "./dom.js";
-import { address, dnsNote, matches, order, statusOf } from "./health.js";
+import { address, byUrgency, dnsNote, matches, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
 import { checkList, checkStates, tagCheckList } from "./checks.js";
@@ -35,7 +35,7 @@ export function servicePage(app, route) {
 
   function show() {
     const service = app.catalog.services().get(name.toLowerCase());
-    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id, note: notes.get(`${i.node}/${i.id}`) })).sort(order);
+    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id, note: notes.get(`${i.node}/${i.id}`) })).sort(byUrgency);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing") && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
