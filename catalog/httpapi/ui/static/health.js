@@ -114,9 +114,14 @@ export function shorten(line, length) {
   return cause.length < length - 10 ? `${line.slice(0, length - cause.length - 2)}… ${cause}` : line;
 }
 
-const probeLine = /^(?:HTTP [A-Z]+|TCP connect|TCP\+TLS connect|UDP) (?:https?:\/\/(?:[^/@\s]*@)?)?([^/?\s]+)\S*: (.+)/;
-const socketError = /^(?:dial|read|write) (?:tcp|udp)\S* \S+: (?:(?:connect|read|write): )?/;
-const maxCause = 40; // characters
+// The command line has the same rules, in cmd/internal/terminal/gist.go.
+const probeLine = /^(?:HTTP [A-Z]+|TCP connect|TCP\+TLS connect|UDP|gRPC|ICMP echo|DNS \S+ \S+ at) (?:https?:\/\/(?:[^/@\s]*@)?)?([^/?\s]+)\S*: (.+)/;
+const grpcError = /^\w+: connection error: desc = "(?:transport: [^:]+: )?(.*)"$/;
+const socketError = /^(?:dial|read|write) (?:tcp|udp)[46]?(?: \S+)?: (?:(?:connect|read|write): )?/;
+const lookupError = /^lookup \S+(?: on \S+)?: (?:.*: )?/;
+const tlsError = /^tls: (?:failed to verify certificate: (?:x509: )?)?/;
+const maxCause = 48; // characters
+const maxTarget = 28;
 
 // gist says briefly why a check fails. Of a probe's line it keeps the cause and the address, and drops the URL's path
 // and the response's body: "503 Service Unavailable at 10.0.0.7:8080". It shortens any other line to about length.
@@ -125,9 +130,15 @@ export function gist(line, length) {
   if (!found) return shorten(line, length);
 
   const [, target, result] = found;
-  const cause = result.replace(/\.? Output:.*/, "").replace(socketError, "");
+  const cause = result
+    .replace(/\.? Output:.*/, "")
+    .replace(grpcError, "$1")
+    .replace(socketError, "")
+    .replace(lookupError, "DNS lookup: ")
+    .replace(tlsError, "");
   const brief = cause.length > maxCause ? `${cause.slice(0, maxCause - 1)}…` : cause;
-  return `${brief} at ${target}`;
+  const place = target.length > maxTarget ? `${target.slice(0, 12)}…${target.slice(-11)}` : target; // the port is at the end
+  return `${brief} at ${place}`;
 }
 
 // milliseconds formats a number of seconds as milliseconds.
