@@ -122,6 +122,31 @@ export const steps = {
     for (const Node of ["drained", "sick"]) await agent.put("/v1/catalog/deregister", { Node });
   },
 
+  async "long names and addresses leave room for the cause"({ view, agent, look }) {
+    const node = "ip-10-42-117-203.eu-central-1.compute.internal";
+    const address = "2001:db8:85a3:8d3:1319:8a2e:370:7348";
+    const output = `HTTP GET http://[${address}]:8080/actuator/health/readiness: 503 Service Unavailable Output: down`;
+    await registerOn(agent, node, "mail-reconciliation-worker-eu-central-7f9c6d5b8-x2k4q", "critical", output, address);
+
+    for (const size of [desktop, phone]) {
+      await view.setViewportSize(size);
+      await visit(view, agent.base, "#/services?filter=mail");
+      const cause = row(view, "mail").locator(".trouble");
+      await eventually(async () => assert.ok(await cause.evaluate(isReadable, "503 Service Unavailable"), `the list at ${size.width} px`));
+      await look(`long-list-${size.width}`);
+
+      for (const [name, hash] of [["node", `#/nodes/${node}`], ["dns", "#/query?name=mail"]]) {
+        await visit(view, agent.base, hash);
+        const table = view.locator(".scroll", { hasText: "503 Service Unavailable" });
+        await table.scrollIntoViewIfNeeded();
+        await look(`long-${name}-${size.width}`);
+        assert.equal(await table.evaluate((box) => box.scrollWidth - box.clientWidth), 0, `${hash} is too wide for ${size.width} px`);
+      }
+    }
+
+    await agent.put("/v1/catalog/deregister", { Node: node });
+  },
+
   async "an instance shows the output of its tag rule's check"({ view, agent, look }) {
     const report = (output) => agent.put(`/v1/agent/check/fail/_service_tag:redis:primary?note=${encodeURIComponent(output)}`);
     await agent.put("/v1/agent/service/register", { Name: "redis", Port: 6379, TagRules: [{ Tag: "primary", Check: { TTL: "1h" } }] });

@@ -78,6 +78,9 @@ export function table(caption, titles, rows) {
     }))));
 }
 
+// wrapped lets a long name or address in a table take several lines. An empty text leaves its cell empty.
+export function wrapped(text) { return text && h("span", { class: "wrapped" }, text); }
+
 // notice shows a message until the user closes it or another one for the same topic replaces it.
 export function notice(topic, text) {
   const box = document.getElementById("notices");

@@ -3,7 +3,7 @@
 import { follow, get, noResults } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
-import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
+import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
 import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
@@ -129,8 +129,9 @@ export function nodePage(app, route) {
         h("h2", null, "Node checks"), checkList(app, checks, known),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances (${instances.length})`),
-        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide"]], instances.slice(0, 500).map((i) => [badge(i.status),
-          h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), i.service, address(i.address || node.row.Address, i.port), i.cause ? firstLine(i.cause).slice(0, 200) : ""])),
+        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [badge(i.status),
+          h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
+          wrapped(address(i.address || node.row.Address, i.port)), i.cause ? firstLine(i.cause).slice(0, 200) : ""])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }

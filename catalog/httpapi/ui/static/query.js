@@ -1,7 +1,7 @@
 // What DNS answers to a query, and why.
 
 import { get } from "./api.js";
-import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
+import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
 import { address, duration } from "./health.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
@@ -75,13 +75,13 @@ function lookupDetails(app, n) {
     [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
       i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${c.Output}`))),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
-    i.Node, address(i.Addresses[0] ?? "", i.Port), i.Weight === null ? "" : String(i.Weight),
+    wrapped(i.Node), wrapped(address(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
   ]);
   return h("div", { class: "looked" },
     h("h3", null, n.Name), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],
       ["Order", n.Near && `nearest to ${n.Near} first`], ["Limit", n.Of ? `${n.Kept} of ${n.Of} records` : ""],
       ["Outdated", (n.Outdated ?? []).join("; ")],
       ["Local", n.LocalOf ? `${n.LocalKept} of ${n.LocalOf} in ${n.LocalWithin}` : ""], ["Brake", n.Brake ? `active: ${n.Brake.Failed} of ${n.Brake.Of} failed at once` : ""]]),
-    rows.length > 0 && table(`Candidates for ${n.Name}`, ["In DNS", n.Considered[0].ID ? "Instance" : "Node", ["Why", "wide"], ["Node", "wide"], ["Address", "wide"], ["Weight", "wide"]], rows.slice(0, 300)),
+    rows.length > 0 && table(`Candidates for ${n.Name}`, ["In DNS", n.Considered[0].ID ? "Instance" : "Node", ["Why", "wide cause"], ["Node", "wide"], ["Address", "wide"], ["Weight", "wide"]], rows.slice(0, 300)),
     rows.length > 300 && h("p", { class: "dim" }, `${rows.length - 300} more are not shown.`));
 }
