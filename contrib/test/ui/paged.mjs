@@ -81,6 +81,10 @@ export const steps = {
     });
     await look("held-phone");
 
+    await view.reload();
+    await view.getByText("1 maintenance hold").waitFor();
+    assert.equal(await view.locator(".holds table").isVisible(), false, "the holds take the room of the services on a phone");
+
     await view.setViewportSize(desktop);
     await visit(view, agent.base, "#/services/archive");
     await view.locator(".head", { hasText: "2 of 2 in maintenance" }).locator(".badge.maintenance").waitFor();

@@ -2,8 +2,10 @@
 
 import { access, follow, request } from "./api.js";
 import { confirm, h, notice, redraw, table } from "./dom.js";
+import { narrow } from "./list.js";
 
-// Holds lists the holds, each with a button that lifts it. Its element is empty while there are none.
+// Holds lists the holds, each with a button that lifts it. Its element is empty while there are none. On a phone
+// the list starts closed, because it would leave room for only one failing service.
 export class Holds {
   element = h("div", { hidden: true });
   #stop = new AbortController();
@@ -15,7 +17,7 @@ export class Holds {
 
   #show(holds) {
     this.element.hidden = holds.length === 0;
-    redraw(this.element, holds.length > 0 && h("details", { class: "history holds", open: true },
+    redraw(this.element, holds.length > 0 && h("details", { class: "history holds", open: !narrow.matches },
       h("summary", null, `${holds.length} maintenance ${holds.length === 1 ? "hold" : "holds"}`),
       table("Holds", ["Hold on", ["Reason", "wide"], ["Until", "wide"], "Action"], holds.map((hold) => [hold.ID, hold.Reason, hold.Until ? new Date(hold.Until).toLocaleString() : "no end",
         h("button", { type: "button", class: "write", disabled: !access.writable, click: () => lift(hold) }, "Lift")]))));

@@ -4,7 +4,7 @@ import { access, noResults } from "./api.js";
 import { h, redraw } from "./dom.js";
 
 const overscan = 8; // rows rendered above and below the visible ones
-const narrow = matchMedia("(width < 45rem)"); // as in style.css
+export const narrow = matchMedia("(width < 45rem)"); // as in style.css
 
 // List shows items. columns are {title, class}. cells(item) returns the cell contents. A click on a row follows its
 // first link. key(item) identifies an item across updates. On a narrow screen, the cells of class "wide" move into a
