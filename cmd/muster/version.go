@@ -94,15 +94,26 @@ var (
 	untagged   = regexp.MustCompile(`^v0\.0\.0-\d{14}-`) // Go's pseudo-version for a commit with no tag before it
 )
 
+// taggedVersion returns the version among a commit's ref names, or "". A release often has the commit of its last release
+// candidate, and git names the candidate first. So a tag without a suffix wins.
+func taggedVersion(refs string) string {
+	prerelease := ""
+	for _, tag := range releaseTag.FindAllStringSubmatch(refs, -1) {
+		if !strings.Contains(tag[1], "-") {
+			return tag[1]
+		}
+		prerelease = cmp.Or(prerelease, tag[1])
+	}
+	return prerelease
+}
+
 // describeBuild derives the version and the revision. A release has the version of its tag. Any other commit gets
 // nextRelease plus the commit's time and hash, so that later builds compare as newer.
 func describeBuild(release, source string, info *debug.BuildInfo) buildInfo {
 	b, changed := buildInfo{Version: strings.TrimPrefix(release, "v")}, false
 	if found := sourceText.FindStringSubmatch(source); found != nil {
 		b.Revision, b.BuildDate = found[1], found[2]
-		if tag := releaseTag.FindStringSubmatch(found[3]); tag != nil && b.Version == "" {
-			b.Version = tag[1]
-		}
+		b.Version = cmp.Or(b.Version, taggedVersion(found[3]))
 	} else if info != nil {
 		for _, s := range info.Settings {
 			switch s.Key {

@@ -28,6 +28,7 @@ func TestDescribeBuild(t *testing.T) {
 		{"checkout after a tag", "", "", checkout("v0.2.1-0.20261223194100-8425c85fb0a9", "false"), "0.2.1-0.20261223194100-8425c85fb0a9", "8425c85fb0a9"},
 		{"archive", "", hash + " 2026-12-23T20:41:00+01:00 HEAD -> main, origin/main\n", nil, "0.3.0-dev.202612231941+8425c85", "8425c85fb0a9"},
 		{"archive of a tag", "", hash + " " + at + " HEAD -> main, tag: latest, tag: v0.2.0-rc.1, origin/main\n", nil, "0.2.0-rc.1", "8425c85fb0a9"},
+		{"archive of a release and its candidate", "", hash + " " + at + " tag: v0.2.0-rc.1, tag: v0.2.0\n", nil, "0.2.0", "8425c85fb0a9"},
 		{"archive without names", "", hash + " " + at + " \n", nil, "0.3.0-dev.202612231941+8425c85", "8425c85fb0a9"},
 		{"set by a packager", "v0.3.0", hash + " " + at, nil, "0.3.0", "8425c85fb0a9"},
 	} {
