@@ -25,7 +25,7 @@ type event struct {
 	service        string // empty for a node check
 	node, instance string
 	check          string // empty if the instance was registered or removed
-	from, to       string // levels, or "registered" or "gone"
+	from, to       string // levels, or "registered", "gone" or "ended"
 	output         string
 	level          level // after the change
 }
@@ -204,6 +204,9 @@ func (c *cluster) remove(gone api.GoneRow) {
 		}
 		c.dropCheck(n, k)
 		e := event{node: n.name, instance: k.serviceID, check: k.label(), from: k.level.String(), to: "gone"}
+		if k.level == maintenance {
+			e.to = "ended" // "gone" would read as if the instance were removed
+		}
 		if i := n.instances[k.serviceID]; i != nil {
 			e.service = i.service.name
 		}
