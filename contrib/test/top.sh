@@ -34,7 +34,7 @@ run_backend() {
 
 cat >"$tmp/agent.json" <<END
 {"services": [
-  {"id": "api-1", "name": "api", "port": 9001, "check": {"name": "api answers", "tcp": "$at:9001", "interval": "500ms", "timeout": "400ms"}},
+  {"id": "api-1", "name": "api", "port": 9001, "check": {"name": "api port", "tcp": "$at:9001", "interval": "500ms", "timeout": "400ms"}},
   {"id": "db-1", "name": "db", "port": 5432, "check": {"id": "disk", "name": "disk", "ttl": "1h", "status": "warning"}},
   {"id": "cache-1", "name": "cache", "port": 6379}]}
 END
@@ -55,7 +55,7 @@ shows 'DNS [0-9.]+/s' 'NOERROR [0-9.]+/s' 'NXDOMAIN [0-9.]+/s'
 stop $!
 
 stop "$backend"
-shows '^> api +0 +0 +1 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api answers +passing → critical +TCP connect'
+shows '^> api +0 +0 +1 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api port +passing → critical +connection refused at'
 # The manual shows this screen. Numbers, DNS rates and the heaviest caller may differ.
 : "${SHOT:=$tmp/documented}"
 sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$shot" >"$SHOT"
@@ -87,7 +87,7 @@ lacks '^..api'
 press Escape
 shows '^> api' '^  cache'
 press Enter
-shows '^> critical +api-1 +web1 +'"$at"':9001' 'checks of web1/api-1' 'critical +api answers .*' 'refused'
+shows '^> critical +api-1 +web1 +'"$at"':9001' 'checks of web1/api-1' 'critical +api port .*' 'refused'
 press Enter
 shows "^api-1 on web1, $at:9001: critical"
 press Escape

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/api"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
@@ -83,18 +84,20 @@ func checkRows(checks []api.CheckStanding) [][]string {
 	return rows
 }
 
-// outputSummary returns the first line of a check's output or, if it has none, of its notes.
+// outputSummary returns the first line of a check's output or, if it has none, of its notes. A probe's line that is
+// too long keeps its cause.
 func outputSummary(k *api.CheckStanding) string {
-	output := firstLines(k.Output)
-	if output == nil {
-		output = firstLines(k.Notes)
-	}
 	const width = 100
-	switch {
-	case output == nil:
-		return ""
-	case len([]rune(output[0])) > width:
-		return string([]rune(output[0])[:width]) + "..."
+
+	text := cmp.Or(strings.TrimSpace(k.Output), strings.TrimSpace(k.Notes))
+	line, _, _ := strings.Cut(terminal.Printable(text), "\n")
+	line = strings.TrimRight(line, " ")
+
+	if len([]rune(line)) > width {
+		line = terminal.Gist(line)
 	}
-	return output[0]
+	if runes := []rune(line); len(runes) > width {
+		return string(runes[:width]) + "..."
+	}
+	return line
 }

@@ -29,6 +29,11 @@ Check         Service  Kind  Status   Age  Next  Changes
 service:web2  web2     ttl   warning  3s   now   1
 `},
 		{Args: "checks -service web1 -format json", Responses: map[string]string{asks: `200 [{"CheckID": "a", "ServiceID": "web2"}]`}, Requests: asks, Stdout: "[]\n"},
+		{Args: "checks", Requests: asks, Responses: map[string]string{asks: `200 [{"CheckID": "a", "Status": "critical", "Age": "1s",
+			"Output": "HTTP GET http://10.0.0.7:8080/` + strings.Repeat("x", 160) + `: 503 Service Unavailable Output: down"}]`}, Stdout: `
+Check  Status    Age  Changes  Output
+a      critical  1s   0        503 Service Unavailable at 10.0.0.7:8080
+`},
 		{Args: "checks -service nope", Responses: answers, Requests: asks, Stderr: "No checks match."},
 		{Args: "checks -filter x", Responses: answers, Requests: asks + "?filter=x", Code: 1, Stderr: "what is x"},
 		{Args: "checks -status bad", Code: 2, Stderr: `-status "bad" is not one of passing, warning, critical`},

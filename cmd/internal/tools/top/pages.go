@@ -162,7 +162,8 @@ func (e *event) cells() []string {
 	if e.from != "" {
 		change = e.from + " → " + e.to
 	}
-	return []string{e.at.Format(timeLayout), terminal.OneLine(service), terminal.OneLine(where), terminal.OneLine(e.check), change, firstLine(e.output)}
+	output := terminal.Gist(firstLine(e.output))
+	return []string{e.at.Format(timeLayout), terminal.OneLine(service), terminal.OneLine(where), terminal.OneLine(e.check), change, output}
 }
 
 // checkPane draws the pane with the checks of the instance under the cursor.
