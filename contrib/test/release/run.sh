@@ -52,4 +52,7 @@ contrib/test/release/answers.sh "$(type -P qemu-aarch64-static)" "$tmp/arm64/mus
 
 step 'the image and the release'
 contrib/test/release/publishing.sh "v$version" "$tmp/first"
+
+step 'releases beside other releases'
+contrib/test/release/tags.sh
 summarize
