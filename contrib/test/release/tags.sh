@@ -52,6 +52,10 @@ prepare v0.11.0 "$others"
 publish
 check 'a higher prerelease or draft does not count' true "$(release .make_latest)"
 
+prepare v0.12.0-rc.2 "$others"
+publish
+check 'a release candidate is not the latest' 'true null' "$(release '"\(.prerelease) \(.make_latest)"')"
+
 step 'a release from the form on GitHub, after an upload that broke off'
 prepare v0.14.0 "$others"
 echo '{"tag_name": "v0.14.0", "draft": false, "prerelease": false, "body": "by hand"}' >"$github/release.json"
