@@ -288,7 +288,22 @@ func decodeRecord(data []byte) (record, error) {
 	if r.Service != nil && r.Service.Weights == nil {
 		return record{}, errors.New("holds a service without weights")
 	}
+
+	// The file indents the JSON in these fields too, and the catalog has it compact. The instance would never match its row.
+	if r.Service != nil && r.Service.Mesh != nil {
+		mesh := r.Service.Mesh
+		mesh.Proxy = compacted(mesh.Proxy)
+		mesh.Connect = compacted(mesh.Connect)
+	}
 	return r, nil
+}
+
+func compacted(value json.RawMessage) json.RawMessage {
+	var out bytes.Buffer
+	if json.Compact(&out, value) != nil {
+		return value // it is absent, because the decoder has checked it
+	}
+	return out.Bytes()
 }
 
 // quarantine skips a registration whose file is unusable.

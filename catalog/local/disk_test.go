@@ -15,10 +15,11 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/internal/testfill"
 	"muster/catalog/pkg/atomicfile"
 )
 
-// fullDefinition sets every field, so that a field lost on disk is noticed.
+// fullDefinition is a valid definition with many fields. TestEveryFieldIsSaved has all of them.
 func fullDefinition() catalog.ServiceDefinition {
 	minute := time.Minute
 	return catalog.ServiceDefinition{
@@ -59,6 +60,50 @@ func TestRestart(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+// Each text differs from all others, so a token that comes back at another check is noticed too.
+func TestEveryFieldIsSaved(t *testing.T) {
+	texts := 0
+	nextText := func() string {
+		texts++
+		return fmt.Sprint("text ", texts)
+	}
+
+	var service catalog.ServiceDefinition
+	var lone catalog.CheckDefinition
+	testfill.Fill(reflect.ValueOf(&service).Elem(), nextText)
+	testfill.Fill(reflect.ValueOf(&lone).Elem(), nextText)
+	until := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+
+	// A registration has all its checks in Checks by now, and only their tokens count.
+	service.Check = nil
+	for _, rule := range service.TagRules {
+		rule.Check.Token = ""
+	}
+
+	dir := t.TempDir()
+	d, err := openDisk(dir, slog.New(slog.DiscardHandler))
+	must(t, err)
+	must(t, d.save([]file{
+		{fileOf(d.services, service.ID), &record{Service: &service}},
+		{fileOf(d.checks, lone.ID), &record{Check: &lone, Until: until}},
+	}))
+
+	d, err = openDisk(dir, slog.New(slog.DiscardHandler))
+	must(t, err)
+	services, checks, err := d.load()
+	must(t, err)
+
+	if len(services) != 1 || len(checks) != 1 {
+		t.Fatalf("%d services and %d checks come back", len(services), len(checks))
+	}
+	if !reflect.DeepEqual(services[0], service) {
+		t.Errorf("the service\n%#v comes back as\n%#v", service, services[0])
+	}
+	if !reflect.DeepEqual(checks[0].def, lone) || !checks[0].until.Equal(until) {
+		t.Errorf("the check\n%#v comes back as\n%#v, until %v", lone, checks[0].def, checks[0].until)
+	}
 }
 
 func TestRegisteringAgainWritesNothing(t *testing.T) {
