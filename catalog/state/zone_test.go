@@ -87,6 +87,41 @@ func TestSerial(t *testing.T) {
 	}
 }
 
+// The NS records name the servers of the best rank, even if all are critical. So each change of a rank raises the serial.
+func TestSerialFollowsTheRankOfAServer(t *testing.T) {
+	s := zoneState(t)
+	alive := health.NodeCheck("s1", health.Alive)
+	disk := &catalog.Check{ID: "disk", Status: catalog.Passing}
+	apply(t, s, instance("s1", "10.0.0.5", "consul", catalog.ServersService, alive, disk))
+
+	setDisk := func(status catalog.Status, output string) command.Command {
+		return &command.SetStatus{Node: "s1", CheckID: "disk", Status: status, Output: output}
+	}
+	setAgent := func(condition catalog.Condition) command.Command {
+		node := catalog.Node{Name: "s1", Address: "10.0.0.5"}
+		return &command.Register{Node: node, Checks: []*catalog.Check{health.NodeCheck("s1", condition)}}
+	}
+
+	for _, step := range []struct {
+		name   string
+		change command.Command
+		moves  bool
+	}{
+		{"a check fails", setDisk(catalog.Critical, "full"), true},
+		{"it has another output", setDisk(catalog.Critical, "still full"), false},
+		{"the agent dies too", setAgent(health.Dead), true},
+		{"the agent returns", setAgent(health.Alive), true},
+		{"the check passes", setDisk(catalog.Passing, ""), true},
+	} {
+		apply(t, s, step.change)
+
+		zone, _ := s.Snapshot().Zone()
+		if moved := zone.Index == s.Applied(); moved != step.moves {
+			t.Errorf("%s: the serial rises: %v", step.name, moved)
+		}
+	}
+}
+
 func TestRaiseSerial(t *testing.T) {
 	for _, tt := range []struct{ above, offset, want uint32 }{
 		{above: 3}, // lower than ours

@@ -143,6 +143,9 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 		raft.setDown(false)
 		time.Sleep(time.Second) // past the retry
 		stands("after a failed try")
+		if _, known := d.ServerHealth("id-n1"); !known {
+			t.Error("the leader does not poll the health of the servers")
+		}
 		settled := raft.count()
 		time.Sleep(10 * time.Minute)
 		if raft.count() != settled {
@@ -166,6 +169,9 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 		synctest.Wait()
 		if state.Snapshot().Node("n1") != nil {
 			t.Error("a server that does not lead wrote to the catalog")
+		}
+		if _, known := d.ServerHealth("id-n1"); known {
+			t.Error("the health of the servers outlives the term")
 		}
 		cancel()
 		<-done
