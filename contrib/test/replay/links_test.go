@@ -55,6 +55,24 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// The packages have the manual, the README and the examples. They do not have the sources.
+func TestNoPageLinksToTheSources(t *testing.T) {
+	packaged := regexp.MustCompile(`^\.\./(secondaries/|\.\./README\.md$)`)
+
+	for _, page := range pages(t) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+			if path := m[1]; strings.HasPrefix(path, "../") && !packaged.MatchString(path) {
+				t.Errorf("%s links to %s, which the packages lack: write the path without a link", filepath.Base(page), path)
+			}
+		}
+	}
+}
+
 func TestIndexListsEveryPageOnce(t *testing.T) {
 	index, err := os.ReadFile(filepath.Join(repoRoot, "contrib/docs/index.md"))
 	if err != nil {
