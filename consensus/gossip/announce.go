@@ -28,6 +28,8 @@ const (
 	// announceCopies is how often each agent passes an announcement on. One member in ten million misses all copies,
 	// and gets it with the next full state exchange.
 	announceCopies = 16
+	// announceResend is how often a member sends its latest announcement again, to announceFanout members.
+	announceResend = 5 * time.Second
 	// announceRepeat is how often a member renews its announcement, and announceLifetime is when one expires that was
 	// not renewed. The announcement of a failed member does not expire.
 	announceRepeat   = time.Minute
@@ -169,19 +171,20 @@ func (an *announcer) appendAll(e encoder) encoder {
 	return e
 }
 
-// run sends queued announcements, renews this agent's and drops expired ones, until the pool is closed.
+// run sends queued announcements, repeats this agent's and drops expired ones, until the pool is closed.
 func (an *announcer) run() {
 	for maintained := time.Now(); an.ctx.Err() == nil; {
-		if time.Since(maintained) >= announceRepeat/4 {
+		if time.Since(maintained) >= announceResend {
 			maintained = time.Now()
+			an.resend(maintained)
 			an.maintain(maintained)
 		}
 		limitQueue(an.queue)
 		if an.queue.NumQueued() == 0 {
-			_ = wait.SleepOrWake(an.ctx, announceRepeat/4, an.wake) // the loop checks ctx
+			_ = wait.SleepOrWake(an.ctx, announceResend-time.Since(maintained), an.wake) // the loop checks ctx
 			continue
 		}
-		targets := an.members.sample(announceFanout, func(m *Member) bool { return m.Announces })
+		targets := an.targets()
 		for _, m := range targets {
 			if parts := an.queue.GetBroadcasts(0, announcePacket); len(parts) > 0 {
 				an.sendPacket(m, append([]byte{kindAnnouncements}, bytes.Join(parts, nil)...))
@@ -191,6 +194,32 @@ func (an *announcer) run() {
 			an.queue.Reset() // members that come later get them by the full state exchange
 		}
 		_ = wait.Sleep(an.ctx, announceInterval)
+	}
+}
+
+// targets draws the members that get the next packets.
+func (an *announcer) targets() []Member {
+	return an.members.sample(announceFanout, func(m *Member) bool { return m.Announces })
+}
+
+// resend sends this agent's latest announcement again, as long as an earlier one may live. Only a member that has missed
+// it passes it on.
+//
+// All copies of a change leave within 200 ms, so a short loss of packets takes them all. If that change ends a maintenance,
+// the others would keep a healthy instance out of DNS until their next full state exchange.
+func (an *announcer) resend(now time.Time) {
+	an.tableMu.Lock()
+	own := an.own
+	an.tableMu.Unlock()
+
+	if own.seq == 0 || now.Sub(own.sent) > announceLifetime {
+		return
+	}
+
+	packet := encoder{kindAnnouncements}
+	packet.announcement(&own, now)
+	for _, m := range an.targets() {
+		an.sendPacket(m, packet)
 	}
 }
 

@@ -57,6 +57,26 @@ func TestAnnouncementLife(t *testing.T) {
 	})
 }
 
+// A full state exchange may repair one loss by chance, but not five.
+func TestAChangeThatWasLostIsSentAgain(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, three(network)...)
+
+		for _, payload := range []string{"one", "two", "", "three", ""} {
+			network.mute.Store(true)
+			announce(t, pools[2], payload)
+			network.mute.Store(false)
+
+			time.Sleep(announceResend)
+			for _, p := range pools[:2] {
+				if got := announced(p, "c2"); got != payload {
+					t.Fatalf("%s has %q, want %q", p.cfg.Name, got, payload)
+				}
+			}
+		}
+	})
+}
+
 // A member that stops renewing its announcement, as after a downgrade, loses it.
 func TestAnnouncementExpires(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
