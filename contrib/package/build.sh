@@ -7,7 +7,8 @@ set -euo pipefail
 
 if [ $# = 0 ]; then
   cd "$(dirname "$0")/../.."
-  CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o out/muster ./cmd/muster
+  # The version comes from git, even if GOFLAGS has -buildvcs=false.
+  CGO_ENABLED=0 go build -trimpath -buildvcs=auto -ldflags '-s -w' -o out/muster ./cmd/muster
   rm -f out/muster_*.deb out/muster-*.rpm # "apt install out/muster_*.deb" must find only one version
   exec contrib/package/build.sh out/muster out
 fi
