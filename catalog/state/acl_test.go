@@ -256,7 +256,7 @@ func drawACL(t *rapid.T) *command.ChangeACL {
 	return c
 }
 
-// Followers and restored states have the same ACL rows as their source.
+// Followers and restored states have the same ACL rows as their source. Restored states have the same digest too.
 func TestACLCopiesAreEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		source := New()
@@ -285,6 +285,9 @@ func TestACLCopiesAreEqual(t *testing.T) {
 			}
 			if !bytes.Equal(all(again), all(source)) {
 				t.Fatal("a snapshot brings back other rows")
+			}
+			if got, want := digestOf(t, again, source.Applied()), digestOf(t, source, source.Applied()); got != want {
+				t.Fatalf("the digest is %v after a restore, and %v before", got, want)
 			}
 		}
 	})

@@ -234,3 +234,22 @@ func WithoutFastCodec(b *testing.B) {
 	schema.byKind[recordCheck].(*packedDescriptor[catalog.Check]).codec = codec[catalog.Check]{}
 	schema.byKind[recordVersion].(*tableDescriptor[version]).codec = codec[version]{}
 }
+
+// A server verifies snapshots while it runs. Keeping their rows would double its memory.
+func TestVerifyingKeepsNoRows(t *testing.T) {
+	var saved bytes.Buffer
+	if err := withACLs(t).Snapshot().Persist(&saved); err != nil {
+		t.Fatal(err)
+	}
+
+	_, chunks, err := readPersisted(&saved, newDecoder(true), func(recordKind, []byte) {})
+	if err != nil || len(chunks) == 0 {
+		t.Fatalf("%d chunks: %v", len(chunks), err)
+	}
+
+	for _, chunk := range chunks {
+		if chunk.runs != nil || chunk.records != nil {
+			t.Errorf("a chunk keeps %d runs of rows, and the records %v", len(chunk.runs), chunk.records)
+		}
+	}
+}
