@@ -40,6 +40,7 @@ func (c *cluster) badCheck(s plan.Step) bool {
 		check := object{"ID": model.BadCheckID(t.id), "Name": "bad", "ServiceID": t.id, "TCP": "127.0.0.1:1", "Interval": "10s"}
 		c.accepted(t.host, t.callWith(secret("services"), "PUT", "/v1/agent/check/register", jsonOf(check)), false)
 		c.world.BadCheck(t.Label, t.id, true)
+		c.world.Advance() // the brake may be on from here, and then keeps an instance that only_passing has left out
 		for _, h := range c.observers() {
 			c.checkAnswer(h, name, way{transport: "udp"})
 		}
