@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
@@ -188,6 +189,11 @@ func freezableCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]
 		c.add("")
 	}
 	c.bootstrap()
+
+	// A majority elects the leader without the third member. If that one's disk froze now, it could never store the term.
+	for _, m := range c.members {
+		testwait.Until(t, "agreement on a leader", func() bool { return m.Leader() == c.leader().cfg.Address })
+	}
 	return c, disks
 }
 
