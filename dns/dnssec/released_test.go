@@ -1,9 +1,10 @@
 package dnssec
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 )
@@ -23,11 +24,30 @@ func TestReleasedFileKeepsItsBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want, err := os.ReadFile(released)
+	if got, want := partsOf(t, again), partsOf(t, released); !slices.Equal(got, want) {
+		t.Errorf("the file is written as %q, want %q", got, want)
+	}
+	if err := NewSignatureCache().Restore(again); err != nil {
+		t.Error(err)
+	}
+}
+
+var (
+	oneSet   = regexp.MustCompile(`\{"Key":[^}]*\}`)
+	checksum = regexp.MustCompile(`^crc32c [0-9a-f]{8}\n`)
+)
+
+// partsOf returns the sorted sets of a file, and then the text around them. The sets are saved in any order, and the
+// checksum changes with that.
+func partsOf(t *testing.T, path string) []string {
+	t.Helper()
+	file, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := os.ReadFile(again); !bytes.Equal(got, want) {
-		t.Errorf("the file is written as %q (%v), want %q", got, err, want)
-	}
+
+	text := checksum.ReplaceAllString(string(file), "CHECKSUM")
+	sets := oneSet.FindAllString(text, -1)
+	slices.Sort(sets)
+	return append(sets, oneSet.ReplaceAllString(text, "SET"))
 }
