@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
@@ -191,9 +190,7 @@ func freezableCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]
 	c.bootstrap()
 
 	// A majority elects the leader without the third member. If that one's disk froze now, it could never store the term.
-	for _, m := range c.members {
-		testwait.Until(t, "agreement on a leader", func() bool { return m.Leader() == c.leader().cfg.Address })
-	}
+	c.agreeOnLeader()
 	return c, disks
 }
 

@@ -181,6 +181,14 @@ func (c *cluster) leader(leftOut ...*member) *member {
 	return found
 }
 
+// agreeOnLeader waits until every member knows the leader.
+func (c *cluster) agreeOnLeader() {
+	c.t.Helper()
+	for _, m := range c.members {
+		testwait.Until(c.t, "agreement on a leader", func() bool { return m.Leader() != "" && m.Leader() == c.leader().cfg.Address })
+	}
+}
+
 // others returns all members except the given ones.
 func (c *cluster) others(given ...*member) []*member {
 	var rest []*member

@@ -348,9 +348,7 @@ func TestBriefStall(t *testing.T) {
 		thaw()
 		c.put(nil, "after")
 		c.expect(c.members, "after")
-		for _, m := range c.members {
-			testwait.Until(t, "agreement on a leader", func() bool { return m.Leader() != "" && m.Leader() == c.leader().cfg.Address })
-		}
+		c.agreeOnLeader()
 	})
 }
 

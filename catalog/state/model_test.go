@@ -411,7 +411,7 @@ func checkQueryIndexes(t *rapid.T, was, is map[string]QueryIndex, reports, says 
 	}
 }
 
-func persisted(t *rapid.T, s *State) []byte {
+func persisted(t rapid.TB, s *State) []byte {
 	var b bytes.Buffer
 	if err := s.Snapshot().Persist(&b); err != nil {
 		t.Fatal(err)

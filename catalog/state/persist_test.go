@@ -237,12 +237,8 @@ func WithoutFastCodec(b *testing.B) {
 
 // A server verifies snapshots while it runs. Keeping their rows would double its memory.
 func TestVerifyingKeepsNoRows(t *testing.T) {
-	var saved bytes.Buffer
-	if err := withACLs(t).Snapshot().Persist(&saved); err != nil {
-		t.Fatal(err)
-	}
-
-	_, chunks, err := readPersisted(&saved, newDecoder(true), func(recordKind, []byte) {})
+	saved := bytes.NewReader(persisted(t, withACLs(t)))
+	_, chunks, err := readPersisted(saved, newDecoder(true), func(recordKind, []byte) {})
 	if err != nil || len(chunks) == 0 {
 		t.Fatalf("%d chunks: %v", len(chunks), err)
 	}

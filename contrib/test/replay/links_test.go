@@ -30,7 +30,10 @@ func anchors(t *testing.T, page string) map[string]bool {
 	return all
 }
 
-// TestLinks checks that all relative links and their anchors exist.
+// packaged matches the files outside the manual that the packages have: the README and the examples.
+var packaged = regexp.MustCompile(`^\.\./(secondaries/|\.\./README\.md$)`)
+
+// TestLinks checks that all relative links and their anchors exist, in the packages too.
 func TestLinks(t *testing.T) {
 	for _, page := range pages(t) {
 		text, err := os.ReadFile(page)
@@ -42,6 +45,9 @@ func TestLinks(t *testing.T) {
 			if strings.Contains(path, "://") {
 				continue
 			}
+			if strings.HasPrefix(path, "../") && !packaged.MatchString(path) {
+				t.Errorf("%s links to %s, which the packages lack: write the path without a link", filepath.Base(page), path)
+			}
 			to := page
 			if path != "" {
 				to = filepath.Join(filepath.Dir(page), path)
@@ -50,24 +56,6 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s: %s: %v", filepath.Base(page), m[0], err)
 			} else if anchor != "" && !anchors(t, to)[anchor] {
 				t.Errorf("%s: %s has no such heading", filepath.Base(page), m[0])
-			}
-		}
-	}
-}
-
-// The packages have the manual, the README and the examples. They do not have the sources.
-func TestNoPageLinksToTheSources(t *testing.T) {
-	packaged := regexp.MustCompile(`^\.\./(secondaries/|\.\./README\.md$)`)
-
-	for _, page := range pages(t) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
-			if path := m[1]; strings.HasPrefix(path, "../") && !packaged.MatchString(path) {
-				t.Errorf("%s links to %s, which the packages lack: write the path without a link", filepath.Base(page), path)
 			}
 		}
 	}
