@@ -67,7 +67,7 @@ type CheckDefinition struct {
 	Pid     int    `key:"pid" json:",omitempty"`      // probe immediately when this process exits; 0: none
 	PidFile string `key:"pid_file" json:",omitempty"` // like Pid, read from a file
 
-	Interval      time.Duration `key:"interval" json:",omitempty"`
+	Interval      time.Duration `key:"interval" json:",omitempty"`        // 0: see [CheckDefinition.IsFast]
 	Timeout       time.Duration `key:"timeout" json:",omitempty"`         // 0: the kind's default, at most Interval
 	OutputMaxSize int           `key:"output_max_size" json:",omitempty"` // bytes; 0: MaxCheckOutput, which is also the maximum
 

@@ -28,7 +28,7 @@ func TestValidateService(t *testing.T) {
 		{"address", ServiceDefinition{Name: "a", Address: "foo bar"}, "address"},
 		{"unreachable", ServiceDefinition{Name: "a", Address: "0.0.0.0"}, "address"},
 		{"weights", ServiceDefinition{Name: "a", Weights: &Weights{-1, 65536}}, "weights.passing weights.warning"},
-		{"check", ServiceDefinition{Name: "a", Check: &CheckDefinition{HTTP: "ftp://x"}}, "check.http check.interval"},
+		{"check", ServiceDefinition{Name: "a", Check: &CheckDefinition{HTTP: "ftp://x"}}, "check.http"},
 		{"same check id", ServiceDefinition{Name: "a", Checks: []CheckDefinition{withID(every, "c"), withID(every, "c")}}, "checks[1].id"},
 	}
 	for _, tt := range tests {

@@ -35,6 +35,9 @@ func (d *CheckDefinition) Validate(ofService bool) Problems {
 	if !ofService && d.ServiceID == "" && d.HasOnlyPath() {
 		p.add("http", "%q is only a path, and the check has no service; set service_id, or %s", d.HTTP, d.wholeURLAdvice())
 	}
+	if !ofService && d.ServiceID == "" {
+		d.requireInterval(&p, "interval", "a check of the node")
+	}
 	d.validateKind(&p)
 	d.validateTimes(&p)
 	d.validateFlapping(&p)
@@ -62,7 +65,7 @@ func (d *CheckDefinition) Validate(ofService bool) Problems {
 
 func (d *CheckDefinition) validateTimes(p *Problems) {
 	switch k := d.Kind(); {
-	case k.Probing():
+	case k.Probing() && !d.IsFast():
 		if d.Interval == 0 {
 			p.add("interval", "is missing; a %s check needs one, such as \"10s\"", k)
 		} else if d.Interval < MinInterval {
@@ -228,7 +231,8 @@ func (d *CheckDefinition) Flapping() (limit int, window, calm time.Duration) {
 	if d.FlapLimit <= 0 {
 		return 0, 0, 0
 	}
-	interval := max(d.Interval, MinInterval)
+	interval, _ := d.Times()
+	interval = max(interval, MinInterval)
 	window = d.FlapWindow
 	if window == 0 {
 		// This fits twice the limit of transitions at the fastest possible rate.
@@ -242,6 +246,8 @@ func (d *CheckDefinition) Flapping() (limit int, window, calm time.Duration) {
 const maxFlapLimit = 1000
 
 func (d *CheckDefinition) validateFlapping(p *Problems) {
+	interval, _ := d.Times()
+
 	switch {
 	case d.FlapLimit < 0:
 		p.add("flap_limit", "%d is negative", d.FlapLimit)
@@ -253,8 +259,8 @@ func (d *CheckDefinition) validateFlapping(p *Problems) {
 		p.add("flap_window", "has no effect without flap_limit")
 	case d.FlapLimit > 0 && !d.Kind().Probing() && d.Kind() != KindNone:
 		p.add("flap_limit", "has no effect on %s checks, which are not probed at intervals", d.Kind())
-	case d.FlapWindow != 0 && d.FlapWindow < time.Duration(d.FlapLimit)*d.Interval:
-		p.add("flap_window", "%v is too short for more than %d changes (flap_limit) at an interval of %v", d.FlapWindow, d.FlapLimit, d.Interval)
+	case d.FlapWindow != 0 && d.FlapWindow < time.Duration(d.FlapLimit)*interval:
+		p.add("flap_window", "%v is too short for more than %d changes (flap_limit) at an interval of %v", d.FlapWindow, d.FlapLimit, interval)
 	}
 }
 
@@ -316,6 +322,7 @@ func (d *CheckDefinition) validateObservers(p *Problems) {
 		p.add("observers", "%d is more than the maximum, %d", d.Observers, MaxObservers)
 	}
 	if d.Observers > 1 {
+		d.requireInterval(p, "interval", "a check with observers")
 		*p = append(*p, d.ValidateObserved()...)
 	}
 }

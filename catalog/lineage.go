@@ -68,7 +68,10 @@ import (
 //   - a zone transfer gives the address of a node only the node's name
 //   - guards count a critical check that is added to an instance which has passed another one
 //   - the holder of an exclusive tag keeps its place through a break of its claim, unless a rival was promoted
-const Level = 7
+//
+// Level 8 adds:
+//   - the condition of a check whose probe is overdue, which the zone serial follows
+const Level = 8
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
 func RequireKnownLevel(level int) error {
@@ -146,6 +149,9 @@ const LevelSize = 7
 
 // LevelPaths is the first level whose releases all know checks with only a path.
 const LevelPaths = 7
+
+// LevelLate is the level that adds the condition of a check whose probe is overdue.
+const LevelLate = 8
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

@@ -216,6 +216,7 @@ func (r *TagRuleDefinition) validate() Problems {
 		return p
 	}
 	p.addNested("check", r.Check.Validate(true))
+	r.Check.requireInterval(&p, "check.interval", "the check of a tag")
 	for _, key := range r.Check.setKeys() {
 		if slices.Contains([]string{"id", "service_id", "token", "status", "observers", "deregister_critical_service_after"}, key) {
 			p.add("check."+key, "cannot be used in the check of a tag")

@@ -34,6 +34,7 @@ type Service struct {
 	Hidden                                         bool // the scraper may not read the name
 	Status                                         Status
 	Passing, Warning, Critical, Maintenance, InDNS int
+	Late                                           int // among Passing and Warning
 }
 
 // Check is one check of this agent. Service is empty for a check of the node.
@@ -64,7 +65,7 @@ func (s Service) hidden() bool     { return s.Hidden }
 func (c Check) hidden() bool       { return c.Hidden }
 func (m Maintenance) hidden() bool { return m.Hidden }
 
-func (s Service) urgency() int   { return 2*int(s.Status) + min(s.Critical+s.Warning, 1) }
+func (s Service) urgency() int   { return 2*int(s.Status) + min(s.Critical+s.Warning+s.Late, 1) }
 func (c Check) urgency() int     { return int(c.Status) }
 func (Maintenance) urgency() int { return 0 }
 
@@ -100,6 +101,8 @@ func serviceFamilies(services []Service, dc *dto.LabelPair, limit int) []*dto.Me
 	instances := gauges("muster_service_instances", "Instances of a service, by status. Only on servers.")
 	inDNS := gauges("muster_service_instances_in_dns",
 		"Instances that DNS may answer with, also critical ones that a guard keeps. Only on servers.")
+	late := gauges("muster_service_instances_late",
+		"Passing or warning instances whose probe is overdue, in DNS or not. Only on servers.")
 	status := gauges("muster_service_status",
 		"2 (down) if all instances fail, 1 (degraded) if more than half do, else 0 (up). Those in maintenance do not count. Only on servers.")
 	unnamed := gauges("muster_services_unnamed",
@@ -115,6 +118,7 @@ func serviceFamilies(services []Service, dc *dto.LabelPair, limit int) []*dto.Me
 		addGauge(instances, s.Critical, dc, name, critical)
 		addGauge(instances, s.Maintenance, dc, name, maintenance)
 		addGauge(inDNS, s.InDNS, dc, name)
+		addGauge(late, s.Late, dc, name)
 		addGauge(status, int(s.Status), dc, name)
 	}
 	for is, word := range []string{Passing: "up", Warning: "degraded", Critical: "down"} {
@@ -122,7 +126,7 @@ func serviceFamilies(services []Service, dc *dto.LabelPair, limit int) []*dto.Me
 		addGauge(unnamed, count(hidden, has), dc, label("reason", "hidden"), label("status", word))
 		addGauge(unnamed, count(excess, has), dc, label("reason", "limit"), label("status", word))
 	}
-	return []*dto.MetricFamily{instances, inDNS, status, unnamed}
+	return []*dto.MetricFamily{instances, inDNS, late, status, unnamed}
 }
 
 func checkFamilies(checks []Check, limit int) []*dto.MetricFamily {

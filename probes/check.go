@@ -35,7 +35,6 @@ type check struct {
 	waker        *waker         // used by periodic checks only
 	listener     *listenerWatch // nil if the target's socket is not watched
 	inconclusive bool           // the last probe was inconclusive; owned by the probing goroutine
-	usual        time.Duration  // how long the last successful probe took; owned by the probing goroutine
 	fingerprint  string         // of the fields that affect probing
 	reregistered chan struct{}  // signals that the service was registered again
 
@@ -48,6 +47,8 @@ type check struct {
 	reported     catalog.Status    // the last status that Report accepted; empty before the first
 	reportedAs   catalog.Condition // the condition of that report
 	reportFailed bool              // the last report failed, and the error was logged
+	output       string            // of the last probe, with its notes
+	lateness     lateness          // fast checks only
 	socket       targetSocket      // checks of tags only
 	ttl          ttlState          // TTL checks only
 	next         atomic.Int64      // when the next probe is due, in Unix nanoseconds; 0 if unknown
@@ -107,7 +108,7 @@ func (c *check) syncStatus(held catalog.Status) {
 
 // applyResult updates the state with a probe result and reports the new status. It returns whether the result counted
 // toward the thresholds, which that of an extra probe may not.
-func (c *check) applyResult(res Result, seen time.Time, by trigger) (counted bool) {
+func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
@@ -118,8 +119,13 @@ func (c *check) applyResult(res Result, seen time.Time, by trigger) (counted boo
 	if catalog.IsTagCheck(c.def.ID) {
 		c.socket = c.socket.after(c.listener)
 	}
+	if c.thresholds.fast {
+		c.lateness.probed(res, c.state.status, seen)
+	}
 	c.save()
-	c.reportOrLog(res.reply(), c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
+
+	c.output = c.state.output(res.Result, c.thresholds, outputLimit(&c.def))
+	c.reportOrLog(res.reply(), c.output, seen)
 	return counted
 }
 
@@ -163,6 +169,9 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	if c.state.unconfirmed() {
 		res.Condition = health.Unconfirmed
 	}
+	if c.lateness.late {
+		res.Condition = health.Late
+	}
 	if err := c.runner.cfg.Report(c.def.ID, res); err != nil {
 		return err
 	}
@@ -170,6 +179,10 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	case s == c.reported && res.Condition == c.reportedAs:
 	case c.state.unconfirmed():
 		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
+	case s == c.reported && res.Condition == health.Late:
+		c.log.Warn("check is late: its probe takes much longer than usual", "usual", c.lateness.usual().Round(time.Millisecond))
+	case s == c.reported && c.reportedAs == health.Late:
+		c.log.Info("check is no longer late")
 	case s == catalog.Passing:
 		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
 	case catalog.IsTagCheck(c.def.ID): // the normal state of a replica

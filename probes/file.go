@@ -9,23 +9,11 @@ import (
 	"muster/catalog"
 )
 
-// openFile prepares a check that a file exists and is not too old. A hung file system blocks at most one goroutine,
-// because the next probe waits for the same call.
+// openFile prepares a check that a file exists and is not too old.
 func openFile(*catalog.CheckDefinition, *egress) (probe, func()) {
-	var pending chan Result // set while a stat call is in progress
-	var last lastChange     // used by that call
-	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		if pending == nil {
-			pending = make(chan Result, 1)
-			go func(answer chan<- Result) { answer <- fileResult(def, &last, time.Now()) }(pending)
-		}
-		select {
-		case res := <-pending:
-			pending = nil
-			return res
-		case <-ctx.Done():
-			return errorResult(ctx, fmt.Sprintf("file %q", def.File), ctx.Err())
-		}
+	var last lastChange
+	return func(_ context.Context, def *catalog.CheckDefinition) Result {
+		return fileResult(def, &last, time.Now())
 	}, func() {}
 }
 

@@ -1,7 +1,6 @@
 package probes
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,23 +42,6 @@ func TestFile(t *testing.T) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
 		})
-	}
-}
-
-// A probe that times out returns, and the next one gets the late result.
-func TestFileSlowStat(t *testing.T) {
-	def := catalog.CheckDefinition{File: t.TempDir()}
-	run, done := openFile(&def, nil)
-	defer done()
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	for range 100 { // the result may win the race against the canceled context
-		if res := run(over, &def); res.Status == catalog.Critical {
-			break
-		}
-	}
-	if res := run(t.Context(), &def); res.Status != catalog.Passing {
-		t.Error(res)
 	}
 }
 

@@ -28,7 +28,8 @@ func (r Result) reply() catalog.Status {
 	return r.Status
 }
 
-// A probe tests a check's target once. It returns soon after ctx ends. Calls for one check never overlap.
+// A probe tests a check's target once. It returns soon after ctx ends, if it can; see [prober].
+// Calls for one check never overlap.
 type probe func(ctx context.Context, def *catalog.CheckDefinition) Result
 
 // An opener prepares what the probes of one check share, such as compiled patterns. It is called once per check with a

@@ -2,7 +2,6 @@ package probes
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -26,24 +25,25 @@ const (
 // periodic returns the runFunc of a kind that probes its target at an interval. fallback is the default timeout.
 func periodic(fallback time.Duration, open opener) runFunc {
 	return func(ctx context.Context, c *check) {
-		run, done := open(&c.def, c.runner.egress)
-		defer done()
+		p := newProber(c, fallback, open)
+		defer p.close()
 		defer c.startWakers(ctx)()
 		defer c.listener.close()
 		s := newSchedule(c)
 		defer s.timer.Stop()
 		for s.wait(ctx) {
 			by := s.trigger()
-			start, res, ok := c.probeOnce(ctx, run, fallback, by != byInterval)
+			a, ok := p.probeOnce(ctx, by != byInterval)
 			if !ok {
 				return
 			}
-			counted := by == byInterval
-			if !c.handleInconclusive(res) {
-				counted = c.applyResult(res, time.Now(), by)
-				c.waker.observe(res.Status)
+
+			counted := false
+			if !c.handleInconclusive(a.Result) {
+				counted = c.applyResult(a, time.Now(), by)
+				c.waker.observe(a.Status)
 			}
-			s.probed(start, res.Status, counted)
+			s.probed(a.start, a.Status, counted || by == byInterval)
 		}
 	}
 }
@@ -51,8 +51,8 @@ func periodic(fallback time.Duration, open opener) runFunc {
 // schedule decides when a check is probed. The probing goroutine owns it, so probes never overlap.
 //
 // A regular probe starts one interval after the start of the last counted probe, or at once if that one took longer.
-// Delays are shorter until the first success; see [pacer]. Extra probes run in between, after a wake-up, during a gap and
-// while the service starts.
+// Delays are shorter until the first success; see [pacer]. Extra probes run in between, after a wake-up, during a gap,
+// while the service starts, and after a failure of an HTTP or gRPC check.
 type schedule struct {
 	check      *check
 	pace       pacer
@@ -61,12 +61,15 @@ type schedule struct {
 	due        time.Time      // time of the next regular probe
 	opened     time.Time      // when the socket opened; zero once a probe has succeeded
 	lastResult catalog.Status // of the last probe; empty if inconclusive
+	backoff    time.Duration  // from the next failure to its retry
+	retryAt    time.Time      // of the retry after a failure, or zero
 }
 
 func newSchedule(c *check) *schedule {
+	interval, _ := c.def.Times()
 	s := &schedule{
-		check: c, pace: newPacer(max(c.def.Interval, catalog.MinInterval), c.succeeded, c.startedWith),
-		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(),
+		check: c, pace: newPacer(max(interval, catalog.MinInterval), c.succeeded, c.startedWith),
+		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(), backoff: initialRetry,
 	}
 	if !c.edited { // an edited check still has its old target's status, so probe it at once
 		s.due = s.soon()
@@ -116,6 +119,8 @@ func (s *schedule) trigger() trigger {
 		return byInterval
 	case requested:
 		return byRequest
+	case !s.retryAt.IsZero() && !time.Now().Before(s.retryAt):
+		return byRetry
 	}
 	return byListener
 }
@@ -129,7 +134,29 @@ func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) 
 	if succeeded(result) {
 		s.opened = time.Time{}
 	}
+	s.planRetry(start, result)
 	s.arm(start)
+}
+
+// planRetry sets the time of an extra probe after a failure that has made an HTTP or gRPC check critical. One 502 would
+// otherwise keep a healthy instance out for a whole interval. Other kinds get none: a script is expensive, and a
+// database counts the connections of a TCP check against its host.
+func (s *schedule) planRetry(start time.Time, result catalog.Status) {
+	s.retryAt = time.Time{}
+	if kind := s.check.def.Kind(); kind != catalog.KindHTTP && kind != catalog.KindGRPC {
+		return
+	}
+
+	v := s.check.current()
+	switch {
+	case v.status != catalog.Critical, v.unconfirmed():
+		s.backoff = initialRetry
+	case result != catalog.Critical, v.flaps.held: // it waits for a threshold, or for a calm time
+	case s.pace.retry > 0: // the pacer retries a new check itself
+	case s.backoff < s.pace.interval:
+		s.retryAt = start.Add(s.backoff)
+		s.backoff *= 2
+	}
 }
 
 // arm sets the timer to the next regular probe, or to an earlier retry of the one that began at last.
@@ -137,6 +164,9 @@ func (s *schedule) arm(last time.Time) {
 	next := s.due
 	if delay := s.retryDelay(last); delay > 0 && last.Add(delay).Before(next) {
 		next = last.Add(delay)
+	}
+	if !s.retryAt.IsZero() && s.retryAt.Before(next) {
+		next = s.retryAt
 	}
 	s.check.next.Store(next.UnixNano())
 	s.timer.Reset(time.Until(next))
@@ -151,66 +181,6 @@ func (s *schedule) retryDelay(last time.Time) time.Duration {
 		return 0
 	}
 	return quickRetry + max(0, last.Sub(s.opened)-startupWindow)/startupBackoff
-}
-
-// probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
-func (c *check) probeOnce(ctx context.Context, run probe, fallback time.Duration, extra bool) (start time.Time, res Result, ok bool) {
-	release, ok := c.runner.acquireSlot(ctx, extra)
-	if !ok {
-		return start, res, false
-	}
-	start = time.Now()
-	timeout, note := timeoutOf(&c.def, fallback), ""
-	if c.def.Timeout == 0 && timeout < fallback {
-		note = " (the default timeout is cut to the interval; set timeout to wait longer)"
-	}
-	if v := c.current(); v.unconfirmed() { // a probe that hangs must not keep the gap open
-		if left := max(0, v.gapSince.Add(maxGap).Sub(start)) + max(quickRetry, 2*c.usual); left < timeout {
-			timeout, note = left.Round(time.Millisecond), fmt.Sprintf(" (the check has failed for %v)", maxGap)
-		}
-	}
-	timeoutCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
-	defer cancel()
-	res = c.recoverPanic(func() Result { return run(context.WithValue(timeoutCtx, listenerWatchKey{}, c.listener), &c.def) })
-	release()
-	if ctx.Err() != nil {
-		return start, res, false
-	}
-	c.recordMetrics(res, time.Since(start))
-	if succeeded(res.Status) {
-		c.usual = time.Since(start)
-	}
-	c.listener.probed(res.Status)
-	return start, res, true
-}
-
-// acquireSlot waits for a probe slot, and returns false if ctx ends first. Extra probes may also use extraSlots, so
-// that slow targets do not delay them.
-func (r *Runner) acquireSlot(ctx context.Context, extra bool) (release func(), ok bool) {
-	var spare chan struct{} // a nil channel is never ready
-	if extra {
-		spare = r.extraSlots
-	}
-	select {
-	case r.slots <- struct{}{}:
-		return func() { <-r.slots }, true
-	case spare <- struct{}{}:
-		return func() { <-r.extraSlots }, true
-	case <-ctx.Done():
-		return nil, false
-	}
-}
-
-// timeoutOf returns the timeout of the definition. The default is fallback, capped at the interval. The check
-// of a tag has no cap: its interval is short so that a switchover shows soon, and a busy primary still has its role.
-func timeoutOf(def *catalog.CheckDefinition, fallback time.Duration) time.Duration {
-	if def.Timeout > 0 {
-		return def.Timeout
-	}
-	if catalog.IsTagCheck(def.ID) {
-		return fallback
-	}
-	return min(fallback, max(def.Interval, catalog.MinInterval))
 }
 
 // initialRetry is the first retry delay of a check that has never succeeded. It doubles up to the interval, so that a

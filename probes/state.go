@@ -14,6 +14,7 @@ type thresholds struct {
 	warnings  int // failures until passing becomes warning
 	criticals int // failures until critical
 	damping   damping
+	fast      bool // every failure begins as a gap; see [catalog.CheckDefinition.IsFast]
 }
 
 func thresholdsOf(def *catalog.CheckDefinition) thresholds {
@@ -22,6 +23,7 @@ func thresholdsOf(def *catalog.CheckDefinition) thresholds {
 		warnings:  def.FailuresBeforeWarning,
 		criticals: max(def.FailuresBeforeCritical, 1),
 		damping:   dampingOf(def),
+		fast:      def.IsFast(),
 	}
 	if t.warnings <= 0 {
 		t.warnings = t.criticals
@@ -39,6 +41,8 @@ type checkState struct {
 	// gapSince is when an unconfirmed failure began, or zero. The status is critical meanwhile, and the other fields keep
 	// their values from before it.
 	gapSince time.Time
+	// retried says that a retry has ended a failure. Flapping counts that change only at the next probe.
+	retried bool
 }
 
 // trigger says why a probe ran.
@@ -48,32 +52,58 @@ const (
 	byInterval trigger = iota
 	byRequest          // hold, pid or pid_file
 	byListener         // the listener watch, or a retry that follows from it
+	byRetry            // after a confirmed failure; see [schedule.planRetry]
 )
 
-// maxGap is how long a failure that only the listener watch has seen stays unconfirmed. Most restarts are shorter.
+// maxGap is how long a failure stays unconfirmed. Most restarts are shorter.
 const maxGap = 2 * time.Second
 
 // next returns the state after a probe, and whether its result counted toward the thresholds.
 //
 // A failure that only the listener watch has seen is a gap, which the probes at the interval would probably have missed.
 // The first success ends it as if nothing had failed. It becomes an ordinary failure when it lasts, or when another
-// probe fails.
+// probe fails. A fast check sees as much as the watch, so only time confirms its failures.
 func (v checkState) next(result catalog.Status, at time.Time, by trigger, t thresholds) (_ checkState, counted bool) {
-	failed, inGap := result == catalog.Critical, v.unconfirmed()
-	switch {
-	case failed && by == byListener && inGap && at.Sub(v.gapSince) < maxGap:
-		return v, false
-	case failed && by == byListener && v.status != catalog.Critical && t.criticals == 1:
-		v.status, v.gapSince = catalog.Critical, at
-		return v, false
-	case !failed && inGap:
+	failed := result == catalog.Critical
+	mayBeShort := failed && (by == byListener || t.fast)
+
+	if v.unconfirmed() {
+		if mayBeShort && at.Sub(v.gapSince) < maxGap {
+			return v, false
+		}
+
+		v.gapSince = time.Time{}
+		if failed {
+			return v.apply(result, at, t), true
+		}
 		v.flaps = v.flaps.afterGap(at, t.damping)
+	} else if mayBeShort && v.failureTurnsCritical(by, t) {
+		v.status = catalog.Critical
+		v.gapSince = at
+		return v, false
 	}
-	v.gapSince = time.Time{}
-	if by == byInterval {
+
+	switch by {
+	case byInterval:
 		return v.apply(result, at, t), true
+	case byRetry:
+		t.damping = damping{}
+		v, counted = v.applyExtra(result, at, t)
+		v.retried = v.undamped != catalog.Critical
+		return v, counted
 	}
 	return v.applyExtra(result, at, t)
+}
+
+// failureTurnsCritical reports whether one more failure makes a healthy check critical.
+func (v checkState) failureTurnsCritical(by trigger, t thresholds) bool {
+	switch {
+	case v.status == catalog.Critical:
+		return false
+	case by == byInterval:
+		return v.failures+1 >= t.criticals
+	}
+	return t.criticals == 1 // an extra probe extends no streak
 }
 
 // unconfirmed reports whether the check is critical only because of a gap.
@@ -92,6 +122,11 @@ func initialState(status catalog.Status, t thresholds) checkState {
 // apply returns the state after one more result.
 func (v checkState) apply(result catalog.Status, at time.Time, t thresholds) checkState {
 	was := v.undamped
+	if v.retried {
+		was = catalog.Critical
+		v.retried = false
+	}
+
 	v = v.applyThresholds(result, t)
 	v.flaps = v.flaps.apply(was, v.undamped, result, at, t.damping)
 	v.status = v.undamped

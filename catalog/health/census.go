@@ -9,6 +9,8 @@ type Census struct {
 	InDNS int
 	// Failing counts those that are out by their own status, apart from maintenance.
 	Failing int
+	// Late counts those among Passing and Warning whose probe is overdue, in DNS or not.
+	Late int
 }
 
 // Count takes the census of a service. Its arguments are those of [Survey].
@@ -20,6 +22,9 @@ func Count(instances []Group, braked bool, settings Settings) (c Census) {
 		}
 		if service.Decide(i.Instance).In() {
 			c.InDNS += i.Count
+		}
+		if i.Late {
+			c.Late += i.Count
 		}
 		status := i.reportedStatus()
 		switch status {

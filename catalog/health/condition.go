@@ -37,6 +37,9 @@ const Unconfirmed catalog.Condition = "unconfirmed"
 // failed. It moves no exclusive tag.
 const Pending catalog.Condition = "pending"
 
+// Late is the condition of a passing or warning check whose probe is overdue. It changes only DNS; see late.go.
+const Late catalog.Condition = "late"
+
 // The conditions of the checks that an overlay adds. The catalog never stores them.
 const (
 	// Uncommitted carries a change that the instance's agent knows, and the catalog lacks.
@@ -78,6 +81,11 @@ func NodeCondition(c *catalog.Check) catalog.Condition {
 	return fromTexts(c)
 }
 
+// SameConditionInDNS reports whether the conditions of two versions of a check have the same effect on answers.
+func SameConditionInDNS(a, b *catalog.Check) bool {
+	return NodeCondition(a) == NodeCondition(b) && IsLate(a) == IsLate(b)
+}
+
 // Reports reports whether a node in a condition keeps its rows current, as far as the catalog knows. It is false for an
 // agent that is alive and cannot reach a server.
 func Reports(node catalog.Condition) bool {
@@ -100,13 +108,16 @@ func Storable(level int, id string, status catalog.Status, is catalog.Condition)
 	if id == catalog.SerfHealth {
 		return nodeChecks[is].Status == status
 	}
+	if is == Late {
+		return status.Healthy() && level >= catalog.LevelLate
+	}
 	return status == catalog.Critical && (is == Unconfirmed || is == Pending && level >= catalog.LevelRoles)
 }
 
 // Result is a check's status after a probe or a heartbeat.
 type Result struct {
 	Status    catalog.Status
-	Condition catalog.Condition // Unconfirmed or empty
+	Condition catalog.Condition // Unconfirmed, Late or empty
 	Output    string
 	Seen      time.Time
 	// Reply is what the target itself has just said, before thresholds. It is empty if the target said nothing, as after

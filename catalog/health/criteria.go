@@ -24,7 +24,7 @@ func (c Criteria) Counted(checks []*catalog.Check) []*catalog.Check {
 		return checks
 	}
 	return slices.DeleteFunc(slices.Clone(checks), func(k *catalog.Check) bool {
-		return k.Status != catalog.Passing && slices.Contains(c.Ignored, k.ID)
+		return (k.Status != catalog.Passing || IsLate(k)) && slices.Contains(c.Ignored, k.ID)
 	})
 }
 

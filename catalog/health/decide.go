@@ -14,6 +14,11 @@ type Instance struct {
 	Evidence catalog.Condition
 	Warns    bool // with HostDown: it is in warning apart from that
 
+	// Late says that it passes or warns, and that a probe is overdue. It is false while its agent does not report, because
+	// that agent could not take it back.
+	Late     bool
+	Priority int // as in DNS: those with the lowest are active, and the others are stand-bys
+
 	Guarded         bool
 	WhenAllCritical catalog.AllCritical
 	Failed          bool // its guard still counts its failure
@@ -29,6 +34,7 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 		if node := NodeCondition(c); !Reports(node) {
 			is.Agent = node
 		}
+		is.Late = is.Late || IsLate(c)
 		switch {
 		case c.Condition == Removed:
 			is.Evidence = Removed
@@ -41,6 +47,10 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 	if hostDown && others.Healthy() && is.Evidence == "" {
 		is.Evidence, is.Warns = HostDown, others == catalog.Warning
 	}
+	is.Late = is.Late && is.Status.Healthy() && is.Agent == ""
+	if i != nil {
+		is.Priority = i.Priority()
+	}
 	if i != nil && i.Guard != nil {
 		is.Guarded, is.WhenAllCritical, is.Failed = true, i.Guard.WhenAllCritical, transition != nil && transition.Failed
 	}
@@ -49,12 +59,15 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 
 // Independent reports whether the instance's verdict neither depends on other instances nor changes theirs, unless they
 // are not independent themselves.
-func (i Instance) Independent() bool { return !i.Guarded && i.Agent == "" && i.Evidence != HostDown }
+func (i Instance) Independent() bool {
+	return !i.Guarded && i.Agent == "" && i.Evidence != HostDown && !i.Late
+}
 
 // Settings are the parts of the configuration and of the question that the decision reads.
 type Settings struct {
 	OnlyPassing bool // instances in warning are out
 	ByTag       bool // the name selects by tag, which may be a role
+	KeepLate    bool // late instances count as prompt
 }
 
 // Service is what the instances of a service contribute to each other's verdicts. It is comparable. With only Settings
@@ -67,6 +80,7 @@ type Service struct {
 	// These say which instances that do not report yield to those that do.
 	dropUnheard, dropLostLock bool
 	stale                     bool
+	late                      lateRule
 }
 
 // Group is a number of instances that the decision cannot tell apart.
@@ -79,14 +93,25 @@ type Group struct {
 func Survey(instances []Group, braked bool, settings Settings) Service {
 	s := Service{Settings: settings, braked: braked, allCritical: true, noneLeft: true}
 	allReport := true
+	anyLate := false
 	for _, i := range instances {
 		s.allCritical = s.allCritical && !i.Status.Healthy()
 		s.noneLeft = s.noneLeft && (i.Unselected || !s.accepts(i.Status))
 		allReport = allReport && i.Agent == ""
+		anyLate = anyLate || i.Late
 	}
-	if allReport {
-		return s
+
+	if !allReport {
+		s = s.surveyAgents(instances)
 	}
+	if anyLate && !s.KeepLate {
+		s.late = s.surveyLate(instances)
+	}
+	return s
+}
+
+// surveyAgents adds the rules for instances whose agents do not report.
+func (s Service) surveyAgents(instances []Group) Service {
 	in, reporting, unheard := 0, 0, 0
 	for _, i := range instances {
 		if !s.Decide(i.Instance).In() {
@@ -115,6 +140,9 @@ func (s Service) Decide(i Instance) Verdict {
 	v := s.byStatus(i)
 	if v.In() && (i.Agent == Unheard && s.dropUnheard || i.Agent == LostLock && s.dropLostLock) {
 		return NotReporting
+	}
+	if v == Healthy && s.late.drops(i) {
+		return Overdue
 	}
 	return v
 }

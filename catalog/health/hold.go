@@ -26,6 +26,8 @@ type Member struct {
 
 // HoldEffect compares a service's answers with and without a hold. It sets the counts and the roles. brake may be nil.
 func HoldEffect(members []Member, brake *catalog.Brake, settings Settings) (e catalog.HoldEffect) {
+	settings.KeepLate = true // a late primary still has its role
+
 	before, after := make([]Group, len(members)), make([]Group, len(members))
 	for n, m := range members {
 		before[n] = Group{Instance: m.Instance, Count: 1}

@@ -112,6 +112,9 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	if s.cfg.DiscardOutput != nil && s.cfg.DiscardOutput() {
 		res.Output = ""
 	}
+	if res.Condition == health.Late && s.cfg.StoresLate != nil && !s.cfg.StoresLate() {
+		res.Condition = "" // the catalog would differ in every pass
+	}
 	s.mu.Lock()
 	old := s.states[checkID]
 	if old == nil {

@@ -224,6 +224,8 @@ type record struct {
 	Service *catalog.ServiceDefinition `json:",omitempty"`
 	Check   *catalog.CheckDefinition   `json:",omitempty"`
 	Until   time.Time                  `json:",omitzero"` // when maintenance expires; zero means never
+	// Fast is set only in the file; see [record.withTimes].
+	Fast []catalog.CheckDefinition `json:",omitempty" level:"8"`
 }
 
 func (r record) id() string {
@@ -237,6 +239,7 @@ func encodeRecord(r record) ([]byte, error) { return encodeRecordFor(recordLevel
 
 // encodeRecordFor returns a file that the release of a level can read.
 func encodeRecordFor(level int, r record) ([]byte, error) {
+	r = r.withTimes()
 	older := levels.At(level, &r)
 	body, err := json.MarshalIndent(older, "", "\t")
 	if err == nil && older != &r {
@@ -288,6 +291,8 @@ func decodeRecord(data []byte) (record, error) {
 	if r.Service != nil && r.Service.Weights == nil {
 		return record{}, errors.New("holds a service without weights")
 	}
+
+	r.restoreFast()
 
 	// The file indents the JSON in these fields too, and the catalog has it compact. The instance would never match its row.
 	if r.Service != nil && r.Service.Mesh != nil {

@@ -87,8 +87,15 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 	if statusChanged {
 		write = m.states.Keep
 	}
+
+	// An older release would send a saved lateness to the servers, and never take it back.
+	condition := st.row.Condition
+	if condition == health.Late {
+		condition = ""
+	}
+
 	write(st.check.def.ID, savedState{
-		Definition: st.fingerprint, Status: st.row.Status, Condition: st.row.Condition, Output: st.row.Output,
+		Definition: st.fingerprint, Status: st.row.Status, Condition: condition, Output: st.row.Output,
 		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, Transitions: st.transitions, Role: st.role,
 	})
 }

@@ -370,9 +370,12 @@ func sameInstance(want, have *catalog.Instance) bool {
 	return w.SameRegistration(have)
 }
 
-// sameStatus reports whether the catalog has a check's status, and its confirmation. A catalog below
+// sameStatus reports whether the catalog has a check's status, confirmation and lateness. A catalog below
 // [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
 func sameStatus(want, have *catalog.Check) bool {
+	if health.IsLate(want) != health.IsLate(have) {
+		return false
+	}
 	if have.Condition == health.Pending && want.Condition != health.Pending {
 		return false
 	}

@@ -2,6 +2,7 @@ package local
 
 import (
 	"cmp"
+	"time"
 	"unicode/utf8"
 
 	"muster/catalog"
@@ -57,6 +58,9 @@ func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) err
 	})
 	if err == nil {
 		s.forgetWaiting(n.ID)
+		for _, c := range s.ChecksOf(n.ID) {
+			s.restartCriticalTime(c.ID)
+		}
 	}
 	return err
 }
@@ -72,7 +76,7 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 	if err != nil {
 		return err
 	}
-	return ed.changeIfSaved(rowKey{check: n.ID}, func(e *edit) error {
+	err = ed.changeIfSaved(rowKey{check: n.ID}, func(e *edit) error {
 		if n.ServiceID != "" && e.service(n.ServiceID) == nil {
 			return catalog.Errorf(catalog.NotFound, "ServiceID %q does not exist: this agent has no such service for the check %q", n.ServiceID, n.ID)
 		}
@@ -93,6 +97,27 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 		e.putCheck(&check{def: n, from: fromHTTP, attached: attached})
 		return nil
 	})
+	if err == nil {
+		s.restartCriticalTime(n.ID)
+	}
+	return err
+}
+
+// restartCriticalTime starts the time of deregister_critical_service_after anew. A program that registers again has
+// usually restarted, and its check fails until it is warm. It would not notice its removal, and stay out of DNS.
+func (s *Store) restartCriticalTime(checkID string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	old := s.states[checkID]
+	if old == nil || old.criticalSince.IsZero() {
+		return
+	}
+
+	st := *old
+	st.criticalSince = time.Now()
+	s.states[checkID] = &st
+	s.journal.save(&st, true)
 }
 
 // Deregister removes a service and its checks, or returns NotFound. A service from a config file returns with the next

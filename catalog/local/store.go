@@ -40,6 +40,8 @@ type Config struct {
 	// RequirePaths returns an error while the operator keeps the way back to a release without checks that have only a
 	// path. Nil means never.
 	RequirePaths func() error
+	// StoresLate reports whether the servers store that a check is late. Nil means that they do.
+	StoresLate func() bool
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.

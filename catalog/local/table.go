@@ -197,6 +197,7 @@ func instanceRow(node string, d *catalog.ServiceDefinition, guard *catalog.Guard
 
 // checkRow converts a definition to a catalog row without a result. i is its instance, or nil for a node check.
 func checkRow(node string, d *catalog.CheckDefinition, i *catalog.Instance) catalog.Check {
+	interval, timeout := d.Times()
 	row := catalog.Check{
 		Node:      node,
 		ID:        d.ID,
@@ -204,8 +205,8 @@ func checkRow(node string, d *catalog.CheckDefinition, i *catalog.Instance) cata
 		Notes:     d.Notes,
 		ServiceID: d.ServiceID,
 		Type:      d.Type(),
-		Interval:  formatDuration(d.Interval),
-		Timeout:   formatDuration(d.Timeout),
+		Interval:  formatDuration(interval),
+		Timeout:   formatDuration(timeout),
 	}
 	if d.Observers > 1 {
 		row.Definition = d.Probe()

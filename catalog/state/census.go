@@ -34,6 +34,9 @@ func (s *Snapshot) Census() Census {
 	var groups []health.Group
 	var checks []*catalog.Check
 	finishService := func() {
+		if slices.ContainsFunc(groups, func(g health.Group) bool { return g.Late }) {
+			groups = tablesOf(s).groupsOf(service.Service) // the rule for late instances reads the priorities of all
+		}
 		if len(groups) > 0 {
 			service.Census = health.Count(groups, tablesOf(s).brake(service.Service).Holds(), settings)
 			out.Services = append(out.Services, service)

@@ -44,7 +44,8 @@ func (t *tx) withStorableConditions(cmd command.Command) command.Command {
 }
 
 // setCondition changes only the condition of a check. It moves no index, because followers of older releases see no
-// change and must keep the same indexes. It wakes the node's watchers, so that aliases follow.
+// change and must keep the same indexes. It wakes the node's watchers, so that aliases follow. For lateness it
+// wakes those of the service too, so that cached DNS answers end.
 func (t *tx) setCondition(old *catalog.Check, is catalog.Condition) {
 	if old.Condition == is {
 		return
@@ -54,5 +55,8 @@ func (t *tx) setCondition(old *catalog.Check, is catalog.Condition) {
 	put(t, &t.checks, &c)
 	t.noteHealth(&c)
 	t.notify(watchResource(resNode(c.Node)))
+	if health.IsLate(old) != health.IsLate(&c) {
+		t.notify(watchResource(resService(c.ServiceName)))
+	}
 	t.endSessionsOfFailed(&c)
 }

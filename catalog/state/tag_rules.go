@@ -157,11 +157,16 @@ func (t *tables) contest(role tags.Role) tags.Contest {
 
 // surveyGuards returns what decides whether a guard keeps an instance of a service.
 func (t *tables) surveyGuards(service string) health.Service {
+	return health.Survey(t.groupsOf(service), t.braked(service), health.Settings{})
+}
+
+// groupsOf returns the health of each instance of a service.
+func (t *tables) groupsOf(service string) []health.Group {
 	var all []health.Group
 	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
 		all = append(all, health.Group{Instance: t.guardedHealthOf(i), Count: 1})
 	}
-	return health.Survey(all, t.braked(service), health.Settings{})
+	return all
 }
 
 // Contests returns the roles that have a rival, or a holder whose claim is broken. The channel closes when the claims to

@@ -84,7 +84,7 @@ func beforeCheckWrite(t *tx, c *catalog.Check, gone bool) {
 
 // changesHealth reports whether a new version of a check may change the health of an instance.
 func changesHealth(old, c *catalog.Check) bool {
-	return old.Status != c.Status || old.ServiceID != c.ServiceID || health.NodeCondition(old) != health.NodeCondition(c)
+	return old.Status != c.Status || old.ServiceID != c.ServiceID || !health.SameConditionInDNS(old, c)
 }
 
 // beforeTransitionWrite runs before a health transition is written or removed. The effect of a plain failure already
@@ -170,7 +170,7 @@ func (s dnsView) sameRecords(o dnsView, settings *catalog.ZoneSettings) bool {
 	if a == nil || b == nil {
 		return a == b && s.notCritical == o.notCritical && (!s.notCritical || catalog.EqualFold(s.claims.Name, o.claims.Name))
 	}
-	if s.serverRank != o.serverRank {
+	if s.serverRank != o.serverRank || s.health.Late != o.health.Late {
 		return false
 	}
 	// With only_passing, a server in warning is still in the NS records, but not in the answers for its service.

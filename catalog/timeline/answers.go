@@ -181,6 +181,8 @@ func (c *serviceChange) describeMove(was, is health.Verdict) string {
 		return "the brake is " + string(brakeAction(c.brake))
 	case was == health.NotReporting:
 		return "too few other instances report"
+	case was == health.Overdue && is.In():
+		return "late, but too few other instances are prompt"
 	case is == health.Critical:
 		return "another instance is healthy"
 	}

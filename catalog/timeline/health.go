@@ -71,15 +71,26 @@ func (s subject) state() api.HistoryState {
 		at.Address, at.Port, at.Tags = cmp.Or(i.Address, at.Address), i.Port, i.Tags
 	}
 	is := s.health()
-	return api.HistoryState{
+	state := api.HistoryState{
 		Status: string(is.Status), Why: describeCheck(s.cause()), Registration: at,
-		Agent: string(is.Agent), WhenAllCritical: string(is.WhenAllCritical), Failed: is.Failed,
+		Agent: string(is.Agent), WhenAllCritical: string(is.WhenAllCritical), Failed: is.Failed, Late: is.Late,
 	}
+	if s.instance != nil && is.Priority != catalog.DefaultPriority {
+		state.Priority = new(is.Priority)
+	}
+	return state
 }
 
 // healthOf is the inverse of [subject.state], as far as verdicts need it.
 func healthOf(s *api.HistoryState) health.Instance {
-	return health.Instance{Status: catalog.Status(s.Status), Agent: catalog.Condition(s.Agent), WhenAllCritical: catalog.AllCritical(s.WhenAllCritical), Failed: s.Failed}
+	is := health.Instance{
+		Status: catalog.Status(s.Status), Agent: catalog.Condition(s.Agent), Late: s.Late, Priority: catalog.DefaultPriority,
+		WhenAllCritical: catalog.AllCritical(s.WhenAllCritical), Failed: s.Failed,
+	}
+	if s.Priority != nil {
+		is.Priority = *s.Priority
+	}
+	return is
 }
 
 // sameHealth reports whether the status and the check behind it are the same.
@@ -137,7 +148,7 @@ func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
 		}
 	}
 	for _, c := range w.Checks {
-		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) && health.NodeCondition(c.Old) == health.NodeCondition(c.New) {
+		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) && health.SameConditionInDNS(c.Old, c.New) {
 			continue
 		}
 		if id := refTo(c.Row().Node, c.Row().ID); !b.written[id] {
@@ -290,6 +301,12 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	// An agent that fails or returns needs no second remark.
 	if from.Agent != is.Agent && (is.Agent != "" || e.Detail == "") {
 		e.Detail = join(e.Detail, agentTexts[catalog.Condition(is.Agent)])
+	}
+	switch {
+	case is.Late && !from.Late:
+		e.Detail = join(e.Detail, "late: its probe is overdue")
+	case from.Late && !is.Late && e.Detail == "":
+		e.Detail = "no longer late"
 	}
 	if e.Detail+edits == "" {
 		return e, false

@@ -91,6 +91,9 @@ func runsOlderRelease(s *Signer) {
 	s.Resolver.servicesBesideNodes = true
 }
 
+// keepsLate is an agent of an older release, or one with a stale copy.
+func keepsLate(s *Signer) { s.Resolver.withLate = true }
+
 func answersOnlyPassing(s *Signer) { s.Resolver.cfg.OnlyPassing = true }
 
 func translatesWAN(s *Signer) { s.Resolver.cfg.TranslateWAN = true }
@@ -119,7 +122,7 @@ func (s *Signer) otherAgents(qtype uint16, claimed dns.RR) iter.Seq[*Signer] {
 	plain.cfg.ARecordLimit = 0
 	plain.cfg.PreferLocal, plain.cfg.SortByRTT, plain.cfg.OnlyPassing, plain.cfg.TranslateWAN = false, false, false, false
 
-	variants := []variant{seesOtherStandings, runsOlderRelease, answersOnlyPassing, translatesWAN}
+	variants := []variant{seesOtherStandings, runsOlderRelease, keepsLate, answersOnlyPassing, translatesWAN}
 	if txt, is := claimed.(*dns.TXT); is {
 		plain.metaKeys = []string{"*"}
 		variants = append(variants, publishesMetaOf(txt))

@@ -83,6 +83,8 @@ type Resolver struct {
 	metaKeys  []string
 	// withStandBys gives address answers the instances of all priorities, as older releases do.
 	withStandBys bool
+	// withLate leaves late instances in the answers, as older releases do.
+	withLate bool
 	// servicesBesideNodes gives the reverse name of a node's address the services at that address too, as older
 	// releases do.
 	servicesBesideNodes bool

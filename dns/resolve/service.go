@@ -142,7 +142,6 @@ func (c candidate) hasIP() bool { return c.at.v4.IsValid() || c.at.v6.IsValid() 
 // candidates returns the instances that match a filter and are in the answer. It counts all that match in tally.
 func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Tally) []candidate {
 	tally.OnlyPassing = w.OnlyPassing
-	braked := l.braked(entries)
 	var few [8]health.Group // most services need no allocation
 	facts := slices.Grow(few[:0], len(entries))
 	for i := range entries {
@@ -152,7 +151,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		l.snap.markCoupled(!is.Independent() || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil)
 		facts = append(facts, health.Group{Instance: is, Count: 1})
 	}
-	service := health.Survey(facts, braked, w.Settings)
+	service := l.surveyHealth(entries, facts, w.Settings)
 	l.stale = l.stale || service.Stale()
 	live := make([]candidate, 0, len(entries))
 	for i := range facts {
@@ -189,7 +188,9 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 // noInstance answers a service name that has no healthy instance with the tag.
 func (l *lookup) noInstance(entries []catalog.Entry, r request, tally Tally) Answer {
 	if r.tag != "" {
-		for _, c := range l.untraced().candidates(entries, l.tagFilter(nil, ""), new(Tally)) {
+		all := l.tagFilter(nil, "")
+		all.KeepLate = true // the name of a tag exists even if all its instances are late
+		for _, c := range l.untraced().candidates(entries, all, new(Tally)) {
 			for tag := range health.Selectors(c.Instance) {
 				if strings.HasSuffix(catalog.Fold(tag), "."+catalog.Fold(r.tag)) {
 					return l.nodata(Reason{Kind: EmptyNonTerminal}) // a.b.NAME.service exists below b.NAME.service

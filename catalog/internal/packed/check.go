@@ -13,12 +13,14 @@ const (
 func PackCheck(c *catalog.Check) *Row[catalog.Check] {
 	var buf [packBufferBytes]byte
 	w := NewWriter(buf[:])
-	for _, text := range [...]string{c.Node, c.ID, c.ServiceID, c.ServiceName, string(c.Status), c.Type, c.Interval, c.Timeout, c.Notes} {
+	for _, text := range [...]string{c.Node, c.ID, c.ServiceID, c.ServiceName, string(c.Status), string(c.Condition)} {
+		w.Text(text)
+	}
+	for _, text := range [...]string{c.Type, c.Interval, c.Timeout, c.Notes} {
 		w.Text(text)
 	}
 	w.Prose(c.Name)
 	w.Prose(c.Output)
-	w.Text(string(c.Condition))
 	w.Texts(c.ServiceTags)
 	w.Uint(c.ModifyIndex)
 	w.Uint(c.ModifyIndex - c.CreateIndex)
@@ -34,8 +36,8 @@ func UnpackCheck(row *Row[catalog.Check]) *catalog.Check {
 	r := row.Read()
 	c := &catalog.Check{
 		Node: r.Text(), ID: r.Text(), ServiceID: r.Text(), ServiceName: r.Text(), Status: catalog.Status(r.Text()),
-		Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(), Name: r.Prose(), Output: r.Prose(),
-		Condition: catalog.Condition(r.Text()), ServiceTags: r.Texts(),
+		Condition: catalog.Condition(r.Text()), Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(),
+		Name: r.Prose(), Output: r.Prose(), ServiceTags: r.Texts(),
 	}
 	c.ModifyIndex = r.Uint()
 	c.CreateIndex = c.ModifyIndex - r.Uint()
@@ -44,13 +46,17 @@ func UnpackCheck(row *Row[catalog.Check]) *catalog.Check {
 	return c
 }
 
-// IsPlainlyPassing reports whether a check passes, and has no ID that means more. It reads only the start of the row.
+// IsPlainlyPassing reports whether a check passes, and has no ID or condition that means more. It reads only the
+// start of the row.
 func IsPlainlyPassing(row *Row[catalog.Check]) bool {
 	r := row.Read()
 	r.SkipText() // Node
 	c := catalog.Check{ID: r.Text()}
 	r.SkipTexts(2) // ServiceID, ServiceName
-	return catalog.Status(r.Text()) == catalog.Passing && c.Origin() == catalog.FromRegistration
+	c.Status = catalog.Status(r.Text())
+	c.Condition = catalog.Condition(r.Text())
+
+	return c.Status == catalog.Passing && c.Condition == "" && c.Origin() == catalog.FromRegistration
 }
 
 // UnpackHealth sets the fields of a check that [health.Of] reads, and its notes. For most checks it allocates nothing.
@@ -60,13 +66,11 @@ func UnpackHealth(row *Row[catalog.Check], c *catalog.Check) {
 	c.ID, c.ServiceID = r.Text(), r.Text()
 	r.SkipText() // ServiceName
 	c.Status = catalog.Status(r.Text())
+	c.Condition = catalog.Condition(r.Text())
 	r.SkipTexts(3) // Type, Interval, Timeout
 	c.Notes, c.Output = r.Text(), ""
-	r.SkipTexts(r.Int()) // Name
 	if c.ID == catalog.SerfHealth {
+		r.SkipTexts(r.Int()) // Name
 		c.Output = r.Prose() // older releases state the condition in it
-	} else {
-		r.SkipTexts(r.Int())
 	}
-	c.Condition = catalog.Condition(r.Text())
 }

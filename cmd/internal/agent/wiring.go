@@ -101,6 +101,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		RequireTagRules:   a.node.RequireTagRules,
 		CopyIndex:         a.node.LoadedIndex,
 		RequirePaths:      a.node.RequirePaths,
+		StoresLate:        a.node.StoresLate,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

@@ -318,6 +318,9 @@ func consideredRows(n *api.ExplainedName) [][]string {
 		if c.In {
 			row[0], row[len(row)-1] = "in", c.GuardWhy
 		}
+		if c.In && c.Late {
+			row[len(row)-1] = c.Why
+		}
 		rows = append(rows, row)
 	}
 	return dropEmptyColumns(rows)
@@ -357,6 +360,10 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		if check.Uncommitted {
 			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
 			continue
+		}
+		if c.Late && check.Late {
+			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
+			fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
 		}
 		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {
 			continue

@@ -58,7 +58,7 @@ func (s scraper) services(census []state.ServiceCensus) []metrics.Service {
 	for n, c := range census {
 		out[n] = metrics.Service{
 			Name: c.Service, Hidden: s.hidesName(acl.Service, c.Service), Status: statusValue(c.Status()),
-			Passing: c.Passing, Warning: c.Warning, Critical: c.Critical, Maintenance: c.Maintenance, InDNS: c.InDNS,
+			Passing: c.Passing, Warning: c.Warning, Critical: c.Critical, Maintenance: c.Maintenance, InDNS: c.InDNS, Late: c.Late,
 		}
 	}
 	return out

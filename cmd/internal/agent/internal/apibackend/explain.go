@@ -120,7 +120,7 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Datacenter: c.Datacenter, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
-		Checks: make([]api.ExplainedCheck, len(c.Checks)),
+		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late,
 	}
 	switch {
 	case c.Health == health.Deregistered:
@@ -129,6 +129,9 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.Guard, out.GuardWhy = string(c.Health), c.Health.Describe()
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
+	}
+	if c.Late && out.In {
+		out.Why = "late, but too few other instances are known to be prompt"
 	}
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
@@ -186,6 +189,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 		Observers: convert.Observers(x.Node.State.Snapshot(), c),
 	}
 	out.Uncommitted = health.FromOverlay(c)
+	out.Late = health.IsLate(c)
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {

@@ -28,6 +28,15 @@ func (n *Node) RequireTagRules() error {
 	return n.requireNotKeptBelow(catalog.LevelTagRules, "tag_rules need")
 }
 
+// StoresLate reports whether the cluster has, or is about to get, the level at which checks can be late.
+func (n *Node) StoresLate() bool {
+	if kept := n.KeptLevel(); kept != 0 && kept < catalog.LevelLate {
+		return false
+	}
+
+	return len(n.serversBelow(catalog.LevelLate)) == 0
+}
+
 func (n *Node) serversBelow(level int) []string {
 	var out []string
 	for _, m := range n.LAN.Servers() {

@@ -1,0 +1,192 @@
+package probes
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+)
+
+// stopGrace is how long a probe may take to return after its deadline. Its own result says more than ours.
+const stopGrace = 2 * stopwatchStep
+
+// prober runs the probes of one check, one at a time. The probing goroutine owns it.
+//
+// A probe cannot always be stopped. A script that writes to a frozen disk survives SIGKILL, and no deadline interrupts
+// a stat on a dead NFS server. So each probe has its own goroutine, and the prober fails it at the deadline whether it
+// returns or not. The next probe starts only when that one has ended, so a check has one stuck probe at most.
+type prober struct {
+	check    *check
+	run      probe
+	done     func()        // releases what the probes share
+	fallback time.Duration // the kind's default timeout
+
+	running     chan Result   // of the probe that has not returned yet, or nil
+	lastSuccess time.Time     // when the last successful probe ended
+	lastTook    time.Duration // how long it took
+}
+
+// attempt is a probe with its result.
+type attempt struct {
+	Result
+	start  time.Time
+	took   time.Duration
+	paused bool // the agent did not run for a part of that time
+}
+
+func newProber(c *check, fallback time.Duration, open opener) *prober {
+	run, done := open(&c.def, c.runner.egress)
+	return &prober{check: c, run: run, done: done, fallback: fallback}
+}
+
+// close does not wait for a stuck probe.
+func (p *prober) close() {
+	if p.running == nil {
+		p.done()
+		return
+	}
+
+	go func() {
+		<-p.running
+		p.done()
+	}()
+}
+
+// probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
+func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool) {
+	c := p.check
+	release, ok := c.runner.acquireSlot(ctx, extra)
+	if !ok {
+		return a, false
+	}
+
+	a = p.try(ctx)
+	if a.paused && a.Unanswered && ctx.Err() == nil {
+		a = p.try(ctx) // the deadline may have passed while the reply waited for this agent
+	}
+	release()
+	if ctx.Err() != nil {
+		return a, false
+	}
+
+	c.recordMetrics(a.Result, a.took)
+	if succeeded(a.Status) {
+		p.lastSuccess = time.Now()
+		p.lastTook = a.took
+	}
+	c.listener.probed(a.Status)
+	return a, true
+}
+
+// try runs a probe until it returns or its time is over.
+func (p *prober) try(ctx context.Context) attempt {
+	start := time.Now()
+	timeout, note := p.timeout(start)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
+	defer cancel()
+
+	watch := startStopwatch()
+	defer watch.stop()
+
+	res := p.result(ctx, watch)
+	return attempt{Result: res, start: start, took: time.Since(start), paused: watch.sawPause()}
+}
+
+// result starts a probe as soon as the last one has ended, and waits for it.
+func (p *prober) result(ctx context.Context, watch *stopwatch) Result {
+	for p.running != nil {
+		select {
+		case <-p.running: // its result is outdated
+			p.running = nil
+		case <-watch.ticker.C:
+			watch.step()
+		case <-ctx.Done():
+			return stuckResult(ctx)
+		}
+	}
+
+	c := p.check
+	running := make(chan Result, 1)
+	p.running = running
+	go func() {
+		watched := context.WithValue(ctx, listenerWatchKey{}, c.listener)
+		running <- c.recoverPanic(func() Result { return p.run(watched, &c.def) })
+	}()
+
+	var inTime time.Duration // the last reading before the deadline
+	for {
+		select {
+		case res := <-running:
+			p.running = nil
+			return res
+		case <-watch.ticker.C:
+		}
+
+		waited := watch.step()
+		switch {
+		case ctx.Err() == nil:
+			inTime = waited
+			c.stillWaiting(waited)
+		case waited-inTime > stopGrace:
+			return stuckResult(ctx)
+		}
+	}
+}
+
+func stuckResult(ctx context.Context) Result {
+	output := fmt.Sprintf("%v, and the probe cannot be stopped. A disk or a network file system may hang", context.Cause(ctx))
+	return Result{Status: catalog.Critical, Output: output, Unanswered: true}
+}
+
+// timeout returns the time for a probe that starts now, and a note on a value that the user does not expect.
+func (p *prober) timeout(now time.Time) (_ time.Duration, note string) {
+	def := &p.check.def
+	timeout := timeoutOf(def, p.fallback)
+
+	// A probe that hangs must not keep a gap open.
+	if v := p.check.current(); v.unconfirmed() {
+		left := max(0, v.gapSince.Add(maxGap).Sub(now)) + max(quickRetry, 2*p.lastTook)
+		if def.IsFast() {
+			// A service under load may refuse one probe, and be slow for the next. That must not end its sessions.
+			left = max(left, p.lastSuccess.Add(timeout).Sub(now))
+		}
+		if left < timeout {
+			return left.Round(time.Millisecond), fmt.Sprintf(" (the check has failed for %v)", maxGap)
+		}
+	}
+
+	if def.Timeout == 0 && timeout < p.fallback {
+		return timeout, " (the default timeout is cut to the interval; set timeout to wait longer)"
+	}
+	return timeout, ""
+}
+
+// acquireSlot waits for a probe slot, and returns false if ctx ends first. Extra probes may also use extraSlots, so
+// that slow targets do not delay them.
+func (r *Runner) acquireSlot(ctx context.Context, extra bool) (release func(), ok bool) {
+	var spare chan struct{} // a nil channel is never ready
+	if extra {
+		spare = r.extraSlots
+	}
+	select {
+	case r.slots <- struct{}{}:
+		return func() { <-r.slots }, true
+	case spare <- struct{}{}:
+		return func() { <-r.extraSlots }, true
+	case <-ctx.Done():
+		return nil, false
+	}
+}
+
+// timeoutOf returns the timeout of the definition. The default is fallback, capped at the interval. The check
+// of a tag has no cap: its interval is short so that a switchover shows soon, and a busy primary still has its role.
+func timeoutOf(def *catalog.CheckDefinition, fallback time.Duration) time.Duration {
+	if _, timeout := def.Times(); timeout > 0 {
+		return timeout
+	}
+	if catalog.IsTagCheck(def.ID) {
+		return fallback
+	}
+	return min(fallback, max(def.Interval, catalog.MinInterval))
+}
