@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/health"
 	"muster/dns/internal/wire"
 )
 
@@ -113,8 +114,18 @@ func (l *lookup) describe(name string, c candidate) []dns.RR {
 // instance answers the DNS-SD name of one instance.
 func (l *lookup) instance(r request, qtype uint16) (a Answer) {
 	entries := l.snap.EntriesNamed(r.service, r.label)
+	filter := l.tagFilter(entries, r.tag)
+
+	// Whether a guard keeps a critical instance depends on the other instances of its service.
+	if slices.ContainsFunc(entries, isGuardedAndCritical) {
+		hasTag := filter.matches
+		filter.matches = func(e *catalog.Entry) bool { return catalog.EqualFold(instanceLabel(e.Instance), r.label) && hasTag(e) }
+		filter.mismatch = Verdict(health.NotSelected)
+		entries = l.snap.Entries(r.service)
+	}
+
 	var tally Tally
-	live := l.candidates(entries, l.tagFilter(entries, r.tag), &tally)
+	live := l.candidates(entries, filter, &tally)
 	switch {
 	case tally.Total() == 0:
 		return l.nxdomain(Reason{Kind: UnknownInstance, Subject: r.label})

@@ -166,30 +166,17 @@ func (p *zoneWriter) writeTargetIfUsed(name string) {
 		if !catalog.EqualFold(p.target(c.Node, c.at), name) {
 			continue
 		}
-		if p.isAnswered(&e) {
-			p.writeTarget(c)
-			return
+		if is := health.Of(i, e.Checks, nil); is.Status != catalog.Passing || is.Agent != "" { // it may be answered, depending on the other instances
+			entries := s.Entries(i.Name)
+			if !slices.ContainsFunc(p.candidates(entries, p.tagFilter(entries, ""), new(Tally)), func(c candidate) bool {
+				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each read returns a new copy of a row
+			}) {
+				continue
+			}
 		}
+		p.writeTarget(c)
+		return
 	}
-}
-
-// isAnswered reports whether any name of its service has an instance. A late primary is only in that of its tag.
-func (p *zoneWriter) isAnswered(e *catalog.Entry) bool {
-	i := e.Instance
-	if is := health.Of(i, e.Checks, nil); is.Status == catalog.Passing && is.Agent == "" && !is.Late {
-		return true
-	}
-
-	isSame := func(c candidate) bool {
-		return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each read returns a new copy of a row
-	}
-	entries := p.snap.snap.Entries(i.Name)
-	for _, selector := range slices.AppendSeq([]string{""}, health.Selectors(i)) {
-		if slices.ContainsFunc(p.candidates(entries, p.tagFilter(entries, selector), new(Tally)), isSame) {
-			return true
-		}
-	}
-	return false
 }
 
 // writeDynamic emits the dynamic records at the wanted names, or at all names if wanted is nil.

@@ -16,6 +16,10 @@ func (l *lookup) braked(entries []catalog.Entry) bool {
 	return b.Holds()
 }
 
+func isGuardedAndCritical(e catalog.Entry) bool {
+	return e.Instance.Guard != nil && catalog.Worst(e.Checks) == catalog.Critical
+}
+
 // rampOf returns the fraction of its weight that a healthy instance has, in steps of 1/catalog.RampSteps. transition may
 // be nil.
 func rampOf(transition *catalog.HealthTransition) int {

@@ -258,3 +258,16 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNameOfAnInstanceFollowsTheGuardOfItsService(t *testing.T) {
+	for _, when := range []catalog.AllCritical{catalog.AnswerAll, catalog.AnswerLastPassing} {
+		for failing, want := range map[string]string{"a critical": "NXDOMAIN", "a b critical": "a:1"} {
+			s := guardedFleet(t, "a b", &catalog.Guard{WhenAllCritical: when})
+			statuses(t, s, failing)
+
+			if got := answersOf(t, s, resolve.DefaultConfig(), `web\.a._web._tcp.consul.`, mdns.TypeSRV); got != want {
+				t.Errorf("%s, with %s: %q, want %q", when, failing, got, want)
+			}
+		}
+	}
+}
