@@ -162,6 +162,7 @@ var actions = map[string]map[string]action{
 		"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
 		"service":     (*cluster).service,     // the same for all instances of the service Name
 		"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
+		"hang":        (*cluster).hang,        // At, Instance with a fast check; it answers no request for Time
 		"promote":     (*cluster).promote,     // At, Instance with TagRules; it claims the exclusive tag, or with Off no longer
 		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it

@@ -103,6 +103,7 @@ func (c *cluster) resume(plan.Step) bool {
 	return c.each("all", func(h *host) bool { return h.paused }, func(h *host) {
 		h.paused = false
 		h.process.Resume()
+		c.doubtLateness(h)
 	})
 }
 

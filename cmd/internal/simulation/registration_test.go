@@ -30,7 +30,7 @@ func (c *cluster) newRegistration(s plan.Step) registration {
 		ID: s.Instance, Service: cmp.Or(s.Service, parts[0]), Address: s.Address, AdminPort: s.AdminPort, Tags: slices.Clone(s.Tags), Zone: s.Zone,
 		Priority: cmp.Or(s.Priority, 1), Weight: cmp.Or(s.Weight, 1), TTL: s.TTL, Notes: s.Notes + strings.Repeat("<", s.LongNotes),
 		Port:     7100 + 100*slices.Index(plan.Services, parts[0]) + 10*slices.Index(plan.Sources, r.source) + slices.Index(plan.Checks, r.check),
-		Interval: map[string]time.Duration{"tcp": time.Second, "http": time.Second, "slow": 10 * time.Second}[r.check],
+		Interval: map[string]time.Duration{"tcp": time.Second, "http": time.Second, "fast": time.Second, "slow": 10 * time.Second}[r.check],
 	}
 	r.Version, r.WANPort = fmt.Sprint(1+s.Version), 1+s.WANPort
 	if plan.IsExternal(r.source) {
@@ -108,8 +108,11 @@ func (r registration) forAgent() object {
 		return s
 	case "ttl":
 		check["TTL"] = "24h"
-	case "http":
-		check["HTTP"], check["Interval"] = "http://"+target+"/health", r.Interval.String()
+	case "http", "fast":
+		check["HTTP"] = "http://" + target + "/health"
+		if r.check == "http" {
+			check["Interval"] = r.Interval.String()
+		}
 		if r.Address == "" && r.Port == r.backendPort { // DNS hands out the backend's own address and port
 			check["HTTP"] = "/health"
 		}

@@ -329,7 +329,7 @@ func (c *cluster) registered(h *host) {
 		b := h.backends[id]
 		status := b.status
 		switch {
-		case r.check == "none", status == model.Warning && r.check != "http" && r.check != "ttl":
+		case r.check == "none", status == model.Warning && (r.check == "tcp" || r.check == "slow"):
 			status = model.Passing
 		case r.check == "ttl":
 			answer := h.call("PUT", "/v1/agent/check/update/service:"+id, jsonOf(object{"Status": cmp.Or(status, "critical")}))
@@ -356,6 +356,7 @@ type backend struct {
 	promoted   bool // it is a primary
 	unreported bool // the agent has not taken its last report
 	warns      atomic.Bool
+	hangsUntil atomic.Pointer[time.Time]
 	listeners  []net.Listener
 }
 
@@ -373,6 +374,9 @@ func (b *backend) listen(h *host) {
 		must(err)
 		b.listeners = append(b.listeners, l)
 		go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if until := b.hangsUntil.Load(); until != nil {
+				time.Sleep(time.Until(*until))
+			}
 			if b.warns.Load() {
 				w.WriteHeader(http.StatusTooManyRequests)
 			}

@@ -111,6 +111,8 @@ type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
 	badCheck    fact[bool] // it has a second check, which is critical
+	late        fact[bool] // its probe is overdue
+	wasLate     bool
 	claims      fact[bool] // the check of PrimaryTag passes
 	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
 	promotedAt  time.Time  // when it was last promoted while no rival claimed the tag, or zero
@@ -129,7 +131,7 @@ func (w *World) node(label, dc string) *node {
 func (n *node) facts() []anyFact {
 	all := []anyFact{&n.row, &n.check, &n.maintenance}
 	for _, i := range n.instances {
-		all = append(all, &i.definition, &i.status, &i.badCheck, &i.claims, &i.maintenance)
+		all = append(all, &i.definition, &i.status, &i.badCheck, &i.late, &i.claims, &i.maintenance)
 	}
 	return all
 }
@@ -258,6 +260,7 @@ type state struct {
 	maintenance bool   // its own, its node's, or a hold
 	onlyHeld    bool   // a hold is its only maintenance
 	unproven    bool   // it may fail a new check, and has passed none
+	late        bool
 }
 
 // statuses returns what the checks of a node may say together.
@@ -295,7 +298,7 @@ func (w *World) states(dc, service string, in view) (all [][]state) {
 		for _, i := range n.instances {
 			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
 			if n.datacenter == dc && (ever || service == "") {
-				all = append(all, named(service, w.withRuleTags(label, i, in, w.statesOf(n, i, in))))
+				all = append(all, named(service, i.withLateness(in, w.withRuleTags(label, i, in, w.statesOf(n, i, in)))))
 			}
 		}
 	}

@@ -116,11 +116,12 @@ var ServiceNames = append([]string{RareService}, Services...)
 var (
 	Services = []string{"web", model.GuardedService}
 	Sources  = []string{"file", "agent", "catalog", "txn"}
-	Checks   = []string{"none", "ttl", "tcp", "http", "slow"} // a slow check is a TCP check with a long interval
-	Tags     = []string{"v1", "v2", model.PrimaryTag, model.LeaderTag}
-	Pods     = []string{"p1", "p2", "p3"}
-	Queries  = []string{"p", "q"}
-	Readers  = []string{"ann", "bob"} // the first has its rights by a policy, and the second by a role
+	// A slow check is a TCP check with a long interval. A fast one is an HTTP check without an interval.
+	Checks  = []string{"none", "ttl", "tcp", "http", "slow", "fast"}
+	Tags    = []string{"v1", "v2", model.PrimaryTag, model.LeaderTag}
+	Pods    = []string{"p1", "p2", "p3"}
+	Queries = []string{"p", "q"}
+	Readers = []string{"ann", "bob"} // the first has its rights by a policy, and the second by a role
 )
 
 // IsExternal reports whether a source registers instances on nodes without an agent.

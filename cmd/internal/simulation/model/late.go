@@ -1,0 +1,88 @@
+package model
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	lateTime    = 3 * time.Second  // until an instance that hangs is late
+	relapseTime = 34 * time.Second // until one that was late before is prompt again
+)
+
+// Hangs records that an instance with a fast check answers nothing for a while.
+func (w *World) Hangs(label, id string, until time.Time) {
+	i := w.hosts[label].instances[id]
+	back := time.Second + ChangeTime
+	if i.wasLate {
+		back = relapseTime
+	}
+
+	i.wasLate = true
+	i.late.set(lateTime, true)
+	i.late.setAt(until, back, false)
+}
+
+// MayBeLate records that an agent may have taken an instance for late.
+func (w *World) MayBeLate(label, id string) {
+	i := w.hosts[label].instances[id]
+	i.wasLate = true
+	i.late.tolerate(relapseTime, true)
+}
+
+// withLateness returns the ways of an instance, each as late, as prompt, or as both.
+func (i *instance) withLateness(in view, ways []state) (out []state) {
+	for _, late := range i.late.possible(in) {
+		for _, s := range ways {
+			s.late = late && s.Definition != nil
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// yieldLate narrows which instances are surely and possibly in an answer: late ones are out, unless they are more than
+// half. The model knows that only if each instance is surely in or out, and all have one priority and one family.
+func yieldLate(instances [][]state, surely, possibly func(state) bool) (sure, possible func(state) bool) {
+	isLate := func(s state) bool { return s.late }
+	onlyPrompt := func(in func(state) bool) func(state) bool {
+		return func(s state) bool { return in(s) && !s.late }
+	}
+
+	type kind struct {
+		priority int
+		ipv6     bool
+	}
+	kinds := map[kind]bool{}
+	known := true
+	late, prompt := 0, 0
+	for _, ways := range instances {
+		if !slices.ContainsFunc(ways, possibly) {
+			continue
+		}
+		if !always(ways, surely) || slices.ContainsFunc(ways, state.critical) {
+			known = false
+			break
+		}
+
+		for _, s := range ways {
+			kinds[kind{s.Priority, s.record(Question{Type: "A"}) == ""}] = true
+		}
+		switch {
+		case always(ways, isLate):
+			late++
+		case slices.ContainsFunc(ways, isLate):
+			known = false
+		default:
+			prompt++
+		}
+	}
+
+	switch {
+	case !known || len(kinds) > 1:
+		return onlyPrompt(surely), possibly
+	case late > prompt:
+		return surely, possibly
+	}
+	return onlyPrompt(surely), onlyPrompt(possibly)
+}
