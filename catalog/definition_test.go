@@ -29,6 +29,10 @@ func TestValidateService(t *testing.T) {
 		{"unreachable", ServiceDefinition{Name: "a", Address: "0.0.0.0"}, "address"},
 		{"weights", ServiceDefinition{Name: "a", Weights: &Weights{-1, 65536}}, "weights.passing weights.warning"},
 		{"check", ServiceDefinition{Name: "a", Check: &CheckDefinition{HTTP: "ftp://x"}}, "check.http"},
+		{"fast checks", ServiceDefinition{Name: "a", Port: 80, Checks: []CheckDefinition{{HTTP: "/health"}, {GRPC: "h:1"}}}, ""},
+		{"no other kind is fast", ServiceDefinition{Name: "a", Check: &CheckDefinition{TCP: "h:1"}}, "check.interval"},
+		{"nor a check with observers", ServiceDefinition{Name: "a", Check: &CheckDefinition{GRPC: "h:1", Observers: 3}}, "check.interval"},
+		{"nor that of a tag", ServiceDefinition{Name: "a", TagRules: []TagRuleDefinition{{Tag: "t", Check: &CheckDefinition{GRPC: "h:1"}}}}, "tag_rules[0].check.interval"},
 		{"same check id", ServiceDefinition{Name: "a", Checks: []CheckDefinition{withID(every, "c"), withID(every, "c")}}, "checks[1].id"},
 	}
 	for _, tt := range tests {
@@ -55,6 +59,8 @@ func TestValidateCheck(t *testing.T) {
 		{"script and alias", CheckDefinition{Name: "c", Args: []string{"a"}, AliasNode: "n", Interval: time.Second}, "alias_node"},
 		{"ttl and script", CheckDefinition{Name: "c", Args: []string{"a"}, TTL: time.Second}, "args"},
 		{"no interval", CheckDefinition{Name: "c", Args: []string{"true"}}, "interval"},
+		{"a fast check of a service", CheckDefinition{Name: "c", ServiceID: "web", HTTP: "/health"}, ""},
+		{"and of the node", CheckDefinition{Name: "c", HTTP: "http://h/"}, "interval"},
 		{"short interval", CheckDefinition{Name: "c", TCP: "h:1", Interval: time.Millisecond}, "interval"},
 		{"bad target", CheckDefinition{Name: "c", TCP: "h", Interval: time.Second}, "tcp"},
 		{"this host", CheckDefinition{Name: "c", TCP: ":9001", Interval: time.Second}, ""},

@@ -63,6 +63,9 @@ type pair struct {
 
 func newPair(t *rapid.T) *pair {
 	p := &pair{state: state.New()}
+	if _, err := p.state.Apply(1, &command.SetLevel{Level: catalog.Level}); err != nil {
+		t.Fatal(err)
+	}
 	p.src, p.cfg = newAgentSource(p.state, drawCatalog(t), drawCatalog(t)), drawConfig(t)
 	var err error
 	if p.h, err = dns.NewHandler(p.cfg, p.src, dnstest.NewDeps()); err != nil {
@@ -193,7 +196,7 @@ func drawChange(t *rapid.T) command.Command {
 	case 1:
 		return &command.Deregister{Node: node, ServiceID: id}
 	case 2:
-		return &command.SetStatus{Node: node, CheckID: "c" + id, Status: drawStatus(t)}
+		return &command.SetStatus{Node: node, CheckID: "c" + id, Status: drawStatus(t), Condition: drawLateness(t)}
 	case 3:
 		if rapid.IntRange(0, 3).Draw(t, "whole node") == 0 {
 			return &command.Deregister{Node: node}

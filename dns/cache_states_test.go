@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnssec"
@@ -186,6 +187,10 @@ func TestRepeatedQueriesAreCached(t *testing.T) {
 		}},
 		{state: "a slow start", enter: func(t *testing.T, rows *state.State, _ *agentSource) {
 			setWeb(t, rows, catalog.Guard{SlowStart: time.Minute}, catalog.Critical, catalog.Passing)
+		}},
+		{state: "a late instance", enter: func(t *testing.T, rows *state.State, _ *agentSource) {
+			e := rows.Snapshot().Entries("web")[1]
+			dnstest.Apply(t, rows, &command.SetStatus{Node: e.Node.Name, CheckID: "service:" + e.Instance.ID, Status: catalog.Passing, Condition: health.Late})
 		}},
 		{state: "announced failures", enter: func(_ *testing.T, _ *state.State, s *agentSource) {
 			s.age = time.Hour

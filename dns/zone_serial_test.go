@@ -17,6 +17,10 @@ import (
 	"muster/dns/resolve"
 )
 
+func drawLateness(t *rapid.T) catalog.Condition {
+	return rapid.SampledFrom([]catalog.Condition{"", health.Late}).Draw(t, "lateness")
+}
+
 // drawHealthChange draws a change of one small service, with all that makes its instances depend on each other.
 func drawHealthChange(t *rapid.T, s *state.Snapshot) command.Command {
 	n := rapid.IntRange(1, 3).Draw(t, "node")
@@ -26,14 +30,15 @@ func drawHealthChange(t *rapid.T, s *state.Snapshot) command.Command {
 	case 0, 1, 2:
 		r.Instance = &catalog.Instance{
 			ID: "i", Name: rapid.SampledFrom([]string{"web", "web", "web", "db"}).Draw(t, "service"), Port: 80, Weights: catalog.Weights{Passing: 2, Warning: 1},
-			Tags: rapid.SampledFrom([][]string{nil, {"primary"}}).Draw(t, "tags"),
+			Address: rapid.SampledFrom([]string{"", "10.1.0.1", "fd00::1"}).Draw(t, "address"),
+			Tags:    rapid.SampledFrom([][]string{nil, {"primary"}}).Draw(t, "tags"),
 			Guard: rapid.SampledFrom([]*catalog.Guard{
 				nil, nil, {WhenAllCritical: catalog.AnswerAll}, {WhenAllCritical: catalog.AnswerLastPassing}, {BrakePercent: 50, SlowStart: time.Second},
 			}).Draw(t, "guard"),
 		}
 		fallthrough
 	case 3, 4, 5:
-		r.Checks = []*catalog.Check{{ID: "own", ServiceID: "i", Status: drawStatus(t)}}
+		r.Checks = []*catalog.Check{{ID: "own", ServiceID: "i", Status: drawStatus(t), Condition: drawLateness(t)}}
 	case 6, 7:
 		is := rapid.SampledFrom([]catalog.Condition{health.Alive, health.Announcing, health.LostLock, health.Unheard, health.Dead}).Draw(t, "condition")
 		r.Checks = []*catalog.Check{health.NodeCheck(r.Node.Name, is)}

@@ -29,7 +29,7 @@ func TestSeriesOfHealth(t *testing.T) {
 			{Name: "cache", Passing: 2, Critical: 1},
 			{Name: "db", Status: Critical},
 			{Name: "secret", Status: Critical, Hidden: true},
-			{Name: "web", Status: Warning, Passing: 1, Warning: 2, Critical: 4, Maintenance: 5, InDNS: 3},
+			{Name: "web", Status: Warning, Passing: 1, Warning: 2, Critical: 4, Maintenance: 5, InDNS: 3, Late: 2},
 		},
 		Maintenance: []Maintenance{{Kind: "hold", Name: "zone=a"}, {Kind: "node", Name: "n1"}, {Kind: "node", Name: "secret", Hidden: true}},
 	}
@@ -48,6 +48,7 @@ service_instances{service="web",status="warning"} 2
 service_instances{service="web",status="critical"} 4
 service_instances{service="web",status="maintenance"} 5
 service_instances_in_dns{service="web"} 3
+service_instances_late{service="web"} 2
 service_status{service="web"} 1`},
 		{"hidden names", server, 9, `.*secret`, ""},
 		{"failing services come first", server, 3, `service_status|services_unnamed.* [1-9]`, `

@@ -19,6 +19,10 @@ func parse(t *testing.T, words string) Instance {
 			checks = append(checks, NodeCheck("n", is))
 		case is == HostDown || is == Unconfirmed:
 			checks = append(checks, &catalog.Check{ID: word, Status: catalog.Critical, Condition: is})
+		case is == Late:
+			checks = append(checks, &catalog.Check{ID: word, ServiceID: "i", Status: catalog.Passing, Condition: is})
+		case word == "stand-by":
+			i.DNS = &catalog.InstanceDNS{Priority: 5}
 		case is == Removed:
 			checks = append(checks, &catalog.Check{ID: catalog.NodeMaintenance, Status: catalog.Critical, Condition: is})
 		case word == "maintenance":
@@ -57,6 +61,16 @@ func TestDecide(t *testing.T) {
 		{"half of them stay", "", "unheard, alive, critical", "healthy healthy critical"},
 		{"but yield their roles", "by_tag", "unheard, alive", "not-reporting healthy"},
 		{"nobody yields to nobody", "by_tag", "unheard, lost-lock, alive critical", "healthy healthy critical stale"},
+		{"a late instance yields", "", "late, passing, passing", "late healthy healthy"},
+		{"so do half of them", "", "late, warning", "late healthy"},
+		{"but not more", "", "late, late, passing", "healthy healthy healthy"},
+		{"a lone one stays", "only_passing", "late, critical, maintenance, warning", "healthy critical maintenance not-passing"},
+		{"so does a late primary", "by_tag", "late, passing other", "healthy not-selected"},
+		{"lateness causes no failover", "", "late, stand-by, stand-by", "healthy healthy healthy"},
+		{"a late stand-by yields", "", "passing, late stand-by", "healthy late"},
+		{"late is better than critical", "braked", "late, critical failed, critical failed", "healthy brake brake"},
+		{"a failure is not late", "", "late critical, late, passing", "critical late healthy"},
+		{"an agent without a server could not take it back", "", "late announcing, passing", "healthy healthy"},
 	} {
 		var instances []Group
 		for words := range strings.SplitSeq(c.instances, ",") {
@@ -100,5 +114,12 @@ func TestTextsOfOlderReleases(t *testing.T) {
 		if old.ID = "other"; NodeCondition(&old) != "" {
 			t.Errorf("another check with the texts of %s has a node's condition", want)
 		}
+	}
+}
+
+func TestAHoldOnALatePrimaryEmptiesItsRole(t *testing.T) {
+	members := []Member{{Instance: parse(t, "late"), Roles: []string{"primary"}, Selected: true}, {Instance: parse(t, "passing")}}
+	if e := HoldEffect(members, nil, Settings{}); len(e.Roles) != 1 {
+		t.Errorf("the hold empties the roles %q", e.Roles)
 	}
 }

@@ -170,3 +170,32 @@ func TestMaintenanceOutlastsAnIncompleteConfig(t *testing.T) {
 		t.Errorf("after the service was removed on purpose: %q", got)
 	}
 }
+
+func TestARegistrationRestartsTheTimeUntilReaping(t *testing.T) {
+	check := catalog.CheckDefinition{ID: "c", ServiceID: "a", TTL: time.Minute, DeregisterCriticalServiceAfter: time.Minute}
+	service := func(s *Store) { must(t, s.Register(svc("a", check), false)) }
+	file := func(s *Store) { load(t, s, []catalog.ServiceDefinition{svc("a", check)}) }
+
+	for _, c := range []struct {
+		name         string
+		first, again func(*Store) // 50 s apart
+		reaped       time.Duration
+	}{
+		{"the service", service, service, 110 * time.Second},
+		{"the service without its check", service, func(s *Store) { must(t, s.Register(svc("a"), false)) }, 110 * time.Second},
+		{"only the check", service, func(s *Store) { must(t, s.RegisterCheck(check)) }, 110 * time.Second},
+		{"another service", service, func(s *Store) { must(t, s.Register(svc("b"), false)) }, time.Minute},
+		{"a reload", file, file, time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, due := open(t, ""), time.Now().Add(c.reaped)
+			c.first(s)
+			time.Sleep(50 * time.Second)
+			c.again(s)
+
+			if early, gone := s.Reap(due.Add(-1)), s.Reap(due); len(early) != 0 || len(gone) != 1 {
+				t.Errorf("%s: %q go before %v, and %q then", c.name, early, c.reaped, gone)
+			}
+		})
+	}
+}

@@ -23,9 +23,13 @@ func TestCensusAgreesWithEntries(t *testing.T) {
 		for range rapid.IntRange(1, 30).Draw(rt, "steps") {
 			node, id := one("a", "B", "c"), one("1", "10", "2", "X")
 			r := instance(node, "10.0.0.1", id, one("web", "WEB", "db"))
-			switch one("check", "check", "bare", "node", "agent", "maintenance", "overlay") {
+			switch one("check", "check", "late", "stand-by", "bare", "node", "agent", "maintenance", "overlay") {
 			case "check":
 				r.Checks = []*catalog.Check{{ID: one("a", "z") + id, ServiceID: id, Status: status(), Output: "HTTP GET /: 200 OK"}}
+			case "late":
+				r.Checks = []*catalog.Check{{ID: "a" + id, ServiceID: id, Status: catalog.Passing, Condition: health.Late}}
+			case "stand-by":
+				r.Instance.DNS = &catalog.InstanceDNS{Priority: 5}
 			case "node":
 				r.Instance, r.Checks = nil, []*catalog.Check{{ID: "disk", Status: status()}}
 			case "agent":

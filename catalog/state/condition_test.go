@@ -111,3 +111,28 @@ func TestSerialByLevel(t *testing.T) {
 		}
 	}
 }
+
+// Lateness ends cached DNS answers. It moves no index, so blocking queries keep waiting.
+func TestLatenessIsStoredFromItsLevelOn(t *testing.T) {
+	for level, want := range map[int]bool{catalog.LevelLate - 1: false, catalog.LevelLate: true} {
+		s := New()
+		check := &catalog.Check{ID: "web", ServiceID: "web1", Status: catalog.Passing}
+		apply(t, s, &command.SetLevel{Level: level}, instance("n1", "10.0.0.1", "web1", "web", check))
+		before := s.Snapshot().ServiceIndex("web")
+
+		apply(t, s, &command.SetStatus{Node: "n1", CheckID: "web", Status: catalog.Passing, Condition: health.Late})
+		woken := false
+		select {
+		case <-before.Changed:
+			woken = true
+		default:
+		}
+
+		if late := health.IsLate(s.Snapshot().Check("n1", "web")); late != want || woken != want {
+			t.Errorf("level %d: late is %v, and woken is %v", level, late, woken)
+		}
+		if index := s.Snapshot().ServiceIndex("web").Index; index != before.Index {
+			t.Errorf("level %d: the index moves from %d to %d", level, before.Index, index)
+		}
+	}
+}

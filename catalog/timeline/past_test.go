@@ -32,7 +32,11 @@ func drawCommand(t *rapid.T) command.Command {
 		{WhenAllCritical: catalog.AnswerAll}, {WhenAllCritical: catalog.AnswerLastPassing}, {BrakePercent: 30, SlowStart: time.Second},
 	}).Draw(t, "guard")
 	is := rapid.SampledFrom([]catalog.Condition{health.Alive, health.LostLock, health.Unheard, health.Dead}).Draw(t, "condition")
+	late := addCheck(on, catalog.Check{ID: "disk", ServiceID: id, Status: catalog.Passing, Condition: health.Late})
+	standBy := register(on, id)
+	standBy.Instance.DNS = &catalog.InstanceDNS{Priority: 5}
 	return rapid.SampledFrom([]command.Command{
+		late, late, standBy,
 		guarded, guarded, status(on, id, catalog.Critical, ""), addCheck(on, *health.NodeCheck(on, is)), &command.LiftBrake{Service: "web"},
 		&command.SetZone{Settings: catalog.ZoneSettings{OnlyPassing: to == catalog.Warning}},
 		register(on, id), register(on, id), changed, renamed, status(on, id, to, ""), status(on, id, to, ""), maintain(on, id, string(to)),

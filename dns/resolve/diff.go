@@ -168,7 +168,7 @@ func (p *zoneWriter) writeTargetIfUsed(name string) {
 		}
 		if is := health.Of(i, e.Checks, nil); is.Status != catalog.Passing || is.Agent != "" { // it may be answered, depending on the other instances
 			entries := s.Entries(i.Name)
-			if !slices.ContainsFunc(p.candidates(entries, p.tagFilter(entries, ""), new(Tally)), func(c candidate) bool {
+			if !slices.ContainsFunc(p.withLateCandidates(entries), func(c candidate) bool {
 				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each read returns a new copy of a row
 			}) {
 				continue

@@ -396,10 +396,15 @@ func (p *zoneWriter) writeOwners(entries []catalog.Entry, r request, owners, srv
 			p.putAt(owners, recordsOf(t))
 		}
 	}
-	if r.tag == "" {
-		for _, c := range live {
-			p.writeTarget(c)
-		}
+	if r.tag != "" {
+		return
+	}
+
+	if len(live) < len(entries) {
+		live = p.withLateCandidates(entries)
+	}
+	for _, c := range live {
+		p.writeTarget(c)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"muster/catalog/health"
 )
 
-// Package health says when late instances yield to prompt ones. This file has the two exceptions that only a lookup knows.
+// Package health says when late instances yield to prompt ones. This file has the exceptions that only a lookup knows.
 
 // surveyHealth is [health.Survey] for the entries of a name. facts has a group for each entry.
 func (l *lookup) surveyHealth(entries []catalog.Entry, facts []health.Group, settings health.Settings) health.Service {
@@ -23,6 +23,14 @@ func (l *lookup) surveyHealth(entries []catalog.Entry, facts []health.Group, set
 
 	settings.KeepLate = true
 	return health.Survey(facts, braked, settings)
+}
+
+// withLateCandidates returns the candidates of a whole service, and its late instances too. Those may still be in the
+// answer for a tag.
+func (l *lookup) withLateCandidates(entries []catalog.Entry) []candidate {
+	all := l.tagFilter(entries, "")
+	all.KeepLate = true
+	return l.candidates(entries, all, new(Tally))
 }
 
 func (l *lookup) readsStaleCopy() bool {

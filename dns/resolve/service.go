@@ -188,9 +188,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 // noInstance answers a service name that has no healthy instance with the tag.
 func (l *lookup) noInstance(entries []catalog.Entry, r request, tally Tally) Answer {
 	if r.tag != "" {
-		all := l.tagFilter(nil, "")
-		all.KeepLate = true // the name of a tag exists even if all its instances are late
-		for _, c := range l.untraced().candidates(entries, all, new(Tally)) {
+		for _, c := range l.untraced().withLateCandidates(entries) {
 			for tag := range health.Selectors(c.Instance) {
 				if strings.HasSuffix(catalog.Fold(tag), "."+catalog.Fold(r.tag)) {
 					return l.nodata(Reason{Kind: EmptyNonTerminal}) // a.b.NAME.service exists below b.NAME.service

@@ -1,13 +1,39 @@
-// Tests an agent that refuses writes, and one that is down for a while.
+// Tests an agent that refuses writes, one that is down for a while, and an instance that hangs.
 // The browser logs the failed requests as errors. No other error is allowed.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { eventually } from "./agent.mjs";
 import { visit } from "./pages.mjs";
 
 export const expected = /Failed to load resource|ERR_CONNECTION_REFUSED|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_EMPTY_RESPONSE/;
 
 export const steps = {
+  async "an instance that hangs is shown as late"({ view, agent }) {
+    let hangs = false;
+    const waiting = [];
+    const backend = createServer((request, response) => (hangs && request.url === "/a" ? waiting.push(response) : response.end()));
+    await once(backend.listen(0, "127.0.0.1").unref(), "listening");
+    for (const id of ["a", "b"]) {
+      const service = { Name: "slow", ID: id, Address: "127.0.0.1", Port: backend.address().port, Check: { HTTP: `/${id}`, Timeout: "1m" } };
+      await agent.put("/v1/agent/service/register", JSON.stringify(service));
+    }
+    await visit(view, agent.base, "#/services/slow");
+    const row = view.locator("tr[data-key$='/a']");
+    await row.getByText("passing").waitFor();
+
+    hangs = true;
+    await row.getByText("late, not in DNS").waitFor();
+
+    hangs = false;
+    for (const response of waiting) response.end();
+    await row.getByText("late").waitFor({ state: "detached" });
+
+    for (const id of ["a", "b"]) await agent.put(`/v1/agent/service/deregister/${id}`, "");
+    backend.close();
+  },
+
   async "an agent that refuses writes makes the page read-only"({ view, agent }) {
     await view.route("**/v1/kv/**", (route) => (route.request().method() === "PUT" ? route.fulfill({ status: 403, body: "writes are refused here" }) : route.continue()));
     await visit(view, agent.base, "#/kv/app/banner");

@@ -7,6 +7,7 @@ rolling() {
   go_back_before_the_level_rises
   upgrade_servers
   use_new_level_beside_old_client
+  be_late_beside_old_client
   upgrade_last_client
   take_client_back
   stop_load
@@ -81,6 +82,44 @@ use_new_level_beside_old_client() {
   is 'pool1 pool2' read_json s1 '/v1/history?service=pool' "$events"
   expect_no_alarm c1 c2
   await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
+}
+
+# web_server ADDRESS PORT is a Python program. Unlike "-m http.server", it looks up no host name.
+web_server='
+import http.server, socketserver, sys
+socketserver.TCPServer((sys.argv[1], int(sys.argv[2])), http.server.SimpleHTTPRequestHandler).serve_forever()'
+
+# register_fast HOST N PORT: registers an instance of the service fast. Its check asks a port of the host.
+register_fast() {
+  local check="{\"HTTP\": \"http://${ip[$1]}:$3/\", \"Timeout\": \"5m\"}"
+  write_json "$1" /v1/agent/service/register "{\"Name\": \"fast\", \"ID\": \"fast$2\", \"Address\": \"192.0.2.$2\", \"Check\": $check}"
+}
+
+be_late_beside_old_client() {
+  local n backends=()
+  step 'a late instance leaves the answers of new agents, and returns when its agent goes back'
+  for n in 1 2; do
+    spawn "backend$n" python3 -c "$web_server" "${ip[c1]}" "808$n"
+    backends+=($!)
+    register_fast c1 $n "808$n"
+  done
+  is 2 count_addresses s1 fast.service
+
+  kill -STOP "${backends[0]}"
+  is 192.0.2.2 query s1 fast.service
+  is 192.0.2.2 query c1 fast.service
+  is 2 count_addresses c2 fast.service
+  is 2 read_json s1 '/v1/health/service/fast?passing' length
+  expect_no_alarm c1 c2
+
+  switch c1 old
+  kill -CONT "${backends[0]}"
+  is 2 count_addresses s1 fast.service
+  is 1s read_json c1 /v1/agent/checks '."service:fast1".Interval'
+
+  switch c1 new
+  for n in 1 2; do write_json c1 "/v1/agent/service/deregister/fast$n" ''; done
+  stop "${backends[@]}"
 }
 
 upgrade_last_client() {

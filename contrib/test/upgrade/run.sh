@@ -10,7 +10,7 @@ case ${1:-} in
   '') ;;
   *) fail "usage: $0 [-full]" ;;
 esac
-require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
+require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2 python3:python3
 setup ''
 . contrib/test/lib/hosts.sh
 . contrib/test/upgrade/hosts.sh

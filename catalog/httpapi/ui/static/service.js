@@ -14,7 +14,9 @@ import { toolbar } from "./toolbar.js";
 import { hotspotLine } from "./trouble.js";
 
 const maxExplained = 1000; // instances; the explanation of a larger service takes megabytes
-const tagCheckRefreshMs = 5000; // the catalog has no row for the check of a tag rule, so no event says that it has changed
+// No event says that an instance is late, or that the check of a tag rule has changed. So the page asks again after this
+// time, for each 100 instances.
+const refreshMs = 2000;
 
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
@@ -93,11 +95,19 @@ export function servicePage(app, route) {
     const before = JSON.stringify([...notes, ...tagChecks]);
     notes = new Map(considered.map((i) => [`${i.Node}/${i.ID}`, dnsNote(i)]).filter(([, note]) => note));
     tagChecks = new Map(considered.filter((i) => i.TagChecks).map((i) => [`${i.Node}/${i.ID}`, i.TagChecks]));
-    if (JSON.stringify([...notes, ...tagChecks]) !== before) show();
+    if (JSON.stringify([...notes, ...tagChecks]) === before) return;
+
+    show();
+    timeline.refresh();
   });
+  let ticks = 0;
   const timer = setInterval(() => {
-    if (tagChecks.has(shown) && !document.hidden) explain();
-  }, tagCheckRefreshMs);
+    ticks++;
+    if (document.hidden || ticks * 100 < rows.length) return;
+
+    ticks = 0;
+    if (tagChecks.has(shown) || rows.some((i) => app.catalog.checksOf(i.node, i.id).some(mayBeLate))) explain();
+  }, refreshMs);
 
   show();
   explain();
@@ -115,6 +125,8 @@ export function servicePage(app, route) {
 }
 
 function weightText({ Passing, Warning }) { return Passing === Warning ? String(Passing) : `${Passing}, or ${Warning} while a check warns`; }
+
+function mayBeLate(check) { return check.Interval === "1s" && ["http", "grpc"].includes(check.Type); }
 
 function validInDNS(name) { return /^[-\w]{1,63}$/.test(name); }
 

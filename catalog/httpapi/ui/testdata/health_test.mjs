@@ -84,4 +84,5 @@ for (const [considered, want] of [
   [{ Status: "passing", Verdict: "not-drawn" }, undefined], [{ Status: "passing", Verdict: "answered", Guard: "slow-start" }, undefined],
   [{ Status: "critical", Verdict: "critical" }, undefined], [{ Status: "critical", Verdict: "answered", Guard: "brake" }, "in DNS"],
   [{ Status: "warning", Verdict: "not-passing" }, "not in DNS"], [{ Status: "passing", Verdict: "not-reporting" }, "not in DNS"],
+  [{ Status: "passing", Verdict: "late", Late: true }, "late, not in DNS"], [{ Status: "passing", Verdict: "answered", Late: true }, "late"],
 ]) assert.equal(dnsNote(considered)?.short, want);
