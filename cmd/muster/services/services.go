@@ -41,7 +41,7 @@ func (s *commandSet) servicesRegisterCommand() *cli.Command {
 		ArgsUsage: "[FILE...]",
 		Description: "The flags describe one service without checks. For a service with a check, write a config file:\n\n" +
 			"   {\"service\": {\"name\": \"web\", \"port\": 8080,\n" +
-			"                \"check\": {\"http\": \"http://127.0.0.1:8080/health\", \"interval\": \"5s\"}}}\n\n" +
+			"                \"check\": {\"http\": \"/health\"}}}\n\n" +
 			"and register it: muster services register web.json\n" +
 			"The agent keeps services until they are deregistered.",
 		Flags: console.AgentFlags(
