@@ -4,11 +4,11 @@
 #   contrib/test/addresses.sh [MUSTER-BINARY]
 #
 # Each host is a network namespace. The script's own namespace is their switch and their router, and has no way out.
-# No host has a bind_addr, except the one with a tie. The rules are in topology.md, "The host's address". Go tests cover them
+# No host has a bind_addr, unless a message asks for it. The rules are in topology.md, "The host's address". Go tests cover them
 # with a described host, so this script covers what the kernel tells: the kinds of links, the flags of addresses, and the
 # address at which a route starts.
 #
-# It takes 40 s and needs root. Without network namespaces it reports a skip.
+# It takes a minute and needs root. Without network namespaces it reports a skip.
 . "$(dirname "$0")/lib.sh"
 require ip:iproute2 dig:bind9-dnsutils curl:curl jq:jq
 setup "$@"
@@ -232,5 +232,58 @@ release web
 gives a web.service 10.98.0.12
 lease web 10.99.0.12
 gives a web.service 10.99.0.12
+
+step 'two machines have the same address behind NAT, as under Vagrant'
+for n in 1 2; do
+  ip link add nat$n up type bridge
+  new_host box$n nat$n
+  lease box$n 10.0.2.15
+  plug box$n eth1 lan
+  on box$n ip addr add 10.99.0.2$n/24 dev eth1
+done
+init box1
+for text in 'the address 10.0.2.15,' 'also has 10.99.0.21' -bind; do said box1 "$text"; done
+start box1
+ready box1
+! MUSTER_INVITATION=$(jq -er .ClientInvitation "$tmp/box1.json") set_up box2 enroll || fail 'box2 has enrolled through NAT'
+said box2 'points at this host itself'
+
+# These are the steps that both commands print.
+echo '{"bind_addr": "10.99.0.21"}' >"$tmp/box1.d/host.json"
+stop "${pid[box1]}"
+start box1
+gives box1 consul.service 10.99.0.21
+at_box1() { MUSTER_HTTP_TOKEN_FILE=$tmp/box1.d/tokens/management.token on box1 "$MUSTER" "$@"; }
+at_box1 invite create | grep -o 'muster1_\S*' | set_up box2 enroll || fail "enroll on box2: $(<"$tmp/box2.said")"
+said box2 'the address 10.99.0.22,'
+
+step 'an only server without a network keeps its services'
+release box1
+on box1 ip -4 addr flush dev eth1
+await 30 'box1 misses its address' grep -q 'cannot follow' "$tmp/box1.log"
+at_box1 services register -name before -address 127.0.0.1
+gives box1 before.service 127.0.0.1
+stop "${pid[box1]}"
+start box1
+await 30 'a registration' at_box1 services register -name after -address 127.0.0.1
+for name in before after; do gives box1 $name.service 127.0.0.1; done
+stop "${pid[box1]}"
+
+step 'all servers move to other links and networks, and meet by a name'
+stop "${pid[a]}" "${pid[b]}" "${pid[c]}"
+echo '127.0.0.1 localhost' >"$tmp/hosts"
+mount --bind "$tmp/hosts" /etc/hosts # only in this script's mount namespace
+for host in "${servers[@]}"; do
+  subnet=10.97.${lan[$host]##*.}
+  ip addr add "$subnet.254/24" dev other
+  on "$host" ip link del eth0
+  plug "$host" ens5 other
+  lease "$host" "$subnet.1" ens5
+  echo "$subnet.1 servers" >>"$tmp/hosts"
+  echo '{"retry_join": ["servers"], "retry_interval": "1s"}' >"$tmp/$host.d/join.json"
+done
+for host in "${servers[@]}"; do start "$host"; done
+await 90 'a write' admin a kv put moved yes
+gives a consul.service '10.97.1.1 10.97.2.1 10.97.3.1'
 
 step passed

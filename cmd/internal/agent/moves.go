@@ -45,7 +45,18 @@ func (a *Agent) buildAddressWatch(cfg *config.Config) {
 		Load:    a.loadForRestart,
 		Agent:   address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
 		Logger:  a.logs.With("component", "address"),
+
+		OnlyServer: a.isOnlyServer,
 	}
+}
+
+// isOnlyServer reports whether this agent can write to the catalog without a network.
+func (a *Agent) isOnlyServer() bool { return a.config().Server && a.node.IsLastVoter() }
+
+// syncsRegistrations reports whether this agent writes its services to the catalog. An only server does so even while it
+// waits, under its last address. If that is not known, it would write 127.0.0.1, which its clients must never get.
+func (a *Agent) syncsRegistrations() bool {
+	return a.isMember() || (a.isOnlyServer() && !a.config().AdvertiseAddr.IsLoopback())
 }
 
 // loadForRestart reads the configuration for this agent's successor. A mistake in the files must not keep it from its new

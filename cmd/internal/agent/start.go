@@ -72,7 +72,7 @@ func (a *Agent) Start() error {
 		var work sync.WaitGroup
 		defer work.Wait()
 		work.Go(func() { a.newOverlayKeeper().Run(ctx) })
-		if a.isMember() && a.awaitOwnNode(ctx) {
+		if a.syncsRegistrations() && a.awaitOwnNode(ctx) {
 			a.sync.Run(ctx, a.syncer.Run)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"muster/cmd/internal/hostaddr"
 	"muster/consensus/gossip"
@@ -27,11 +28,7 @@ func (b *builder) peers(o LoadOptions) hostaddr.Peers {
 		}
 	}
 
-	type name struct {
-		host string
-		port uint16
-	}
-	var names []name
+	var names []peerName
 	for _, text := range slices.Concat(o.Servers, c.Gossip.LAN.Join) {
 		if IsDiscovery(text) {
 			peers.Unknown = true
@@ -42,7 +39,7 @@ func (b *builder) peers(o LoadOptions) hostaddr.Peers {
 		ip, err := netip.ParseAddr(host)
 		switch {
 		case err != nil:
-			names = append(names, name{host, port})
+			names = append(names, peerName{host, port})
 		case ip.IsLinkLocalUnicast(): // it tells nothing about the address to advertise
 			peers.Unknown = true
 		default:
@@ -50,27 +47,64 @@ func (b *builder) peers(o LoadOptions) hostaddr.Peers {
 		}
 	}
 
-	for _, m := range b.savedPeers(o) {
-		if b.joinsFamilyOf(m.Addr) {
-			add(m.Addr, m.Port)
-		}
+	saved := slices.DeleteFunc(b.savedPeers(o), func(m gossip.Member) bool { return !b.joinsFamilyOf(m.Addr) })
+	knowsOthers := len(saved) > 0 || slices.ContainsFunc(peers.Addrs, func(p netip.AddrPort) bool { return !p.Addr().IsLoopback() })
+
+	named, complete := lookUp(o.Host, names)
+	if !complete {
+		peers.Unknown = true
 	}
 
-	// A lookup takes time, and the host's resolver may be this agent. So names come last, and the first failure ends it.
-	if slices.ContainsFunc(peers.Addrs, func(p netip.AddrPort) bool { return !p.Addr().IsLoopback() }) {
-		return peers
+	// systemd-resolved answers the host's own name with whatever addresses the host has. While the lease is late, that is
+	// the one behind NAT. It must not pass for the address of a server.
+	if knowsOthers {
+		others := slices.DeleteFunc(slices.Clone(named), func(p netip.AddrPort) bool { return b.host.Has(p.Addr()) })
+		if complete && len(others) == 0 {
+			peers.Self = named
+		}
+		named = others
 	}
-	for _, n := range names {
-		found := o.Host.Lookup(n.host)
-		if len(found) == 0 {
-			peers.Unknown = true
-			break
+
+	// Names say where the servers are now, so they come before the saved addresses.
+	for _, at := range named {
+		if b.joinsFamilyOf(at.Addr()) {
+			add(at.Addr(), at.Port())
 		}
-		for _, ip := range found {
-			add(ip, n.port)
-		}
+	}
+	for _, m := range saved {
+		add(m.Addr, m.Port)
 	}
 	return peers
+}
+
+// peerName is an entry of retry_join that needs a lookup.
+type peerName struct {
+	host string
+	port uint16
+}
+
+// lookUp returns the addresses of names, and whether each name has one. It asks for all at once, because the host's
+// resolver may be the agent that is starting, and then each lookup takes its whole time.
+func lookUp(host hostaddr.Host, names []peerName) (addrs []netip.AddrPort, complete bool) {
+	found := make([][]netip.Addr, len(names))
+	var lookups sync.WaitGroup
+	for i, n := range names {
+		lookups.Go(func() { found[i] = host.Lookup(n.host) })
+	}
+	lookups.Wait()
+
+	complete = true
+	for i, n := range names {
+		if len(found[i]) == 0 {
+			complete = false
+		}
+
+		// A trial asks one peer at each look, so the order must not rotate.
+		for _, ip := range slices.SortedFunc(slices.Values(found[i]), netip.Addr.Compare) {
+			addrs = append(addrs, netip.AddrPortFrom(ip, n.port))
+		}
+	}
+	return addrs, complete
 }
 
 // joinsFamilyOf is false if the agent listens on "::", and all IP addresses to join are in the other family than a.

@@ -28,6 +28,9 @@ type Peers struct {
 	Addrs []netip.AddrPort // of gossip
 	// Unknown is set if there are more, whose addresses are not known yet.
 	Unknown bool
+	// Self is what the names of the servers give, if they give only this host. It counts only in a [Trial]: an only server
+	// that has moved with its clients has nobody else to ask.
+	Self []netip.AddrPort
 }
 
 // Choice is the answer to a [Question].
@@ -35,6 +38,8 @@ type Choice struct {
 	Addr netip.Addr // zero if no address fits
 	// Why says why the agent takes Addr, or else why no address fits.
 	Why string
+	// PassedOver are the addresses that fit as well as Addr, if only the default route has decided.
+	PassedOver []netip.Addr
 	// Interim is set if the agent must choose again when the host's addresses change.
 	Interim bool
 	// Trial is set if no address fits now, but one may prove itself.
@@ -173,7 +178,9 @@ func (s survey) first() (Choice, error) {
 
 	sources := defaultSources(s.Host)
 	if i := slices.IndexFunc(best, func(a Addr) bool { return slices.Contains(sources, a.IP()) }); i >= 0 {
-		return s.take(best[i], "the default route starts there").unproven(netip.Addr{}), nil
+		c := s.take(best[i], "the default route starts there").unproven(netip.Addr{})
+		c.PassedOver = slices.Delete(best.IPs(), i, i+1)
+		return c, nil
 	}
 
 	var tied []string
@@ -183,6 +190,8 @@ func (s survey) first() (Choice, error) {
 	err := fmt.Errorf("%w: %s", ErrTie, strings.Join(tied, ", "))
 	return s.none("%v", err), err
 }
+
+const setBindAddr = "If the host has moved for good, set bind_addr"
 
 // replace chooses the address of a host that has lost the agent's own.
 func (s survey) replace() Choice {
@@ -217,10 +226,10 @@ func (s survey) replace() Choice {
 		gone = fmt.Sprintf("%s, which the agent had, %s", lost.Addr(), needsSecurity)
 	}
 	if !leads {
-		return s.none("%s, and no other address leads to the servers", gone)
+		return s.none("%s, and no other address leads to the servers. %s", gone, setBindAddr)
 	}
 
-	c := s.none("%s; %s stands in if that lasts, and other agents answer there", gone, lead.IP())
+	c := s.none("%s; %s stands in if that lasts, and other agents answer there. %s", gone, lead.IP(), setBindAddr)
 	c.Trial = &Trial{Addr: lead.IP(), Peers: s.peersFrom(lead)}
 	c.Trial.Routed = len(c.Trial.Peers) > 0 && !s.hasPeerOn(lead)
 	if len(onLink) > 0 {

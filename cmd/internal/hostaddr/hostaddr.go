@@ -15,7 +15,8 @@ type Host interface {
 	Addrs() (Addrs, error)
 	// Source returns the address from which the host sends to another one. It is the zero Addr if there is no route.
 	Source(to netip.Addr) netip.Addr
-	// Lookup returns the addresses of a name, or none if it does not resolve within a short time.
+	// Lookup returns the addresses of a name, or none if it does not resolve within a short time. It is safe for
+	// concurrent use.
 	Lookup(name string) []netip.Addr
 }
 

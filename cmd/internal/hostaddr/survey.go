@@ -104,7 +104,7 @@ func (s survey) leading() (Addr, bool) {
 
 // peersFrom returns the peers that an address leads to.
 func (s survey) peersFrom(from Addr) []netip.AddrPort {
-	return slices.DeleteFunc(slices.Clone(s.peers.Addrs), func(p netip.AddrPort) bool {
+	return slices.DeleteFunc(slices.Concat(s.peers.Self, s.peers.Addrs), func(p netip.AddrPort) bool {
 		a, found := s.leadTo(p.Addr())
 		return !found || a != from
 	})

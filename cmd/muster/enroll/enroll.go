@@ -25,6 +25,7 @@ import (
 	"golang.org/x/term"
 
 	"muster/catalog/enrolment"
+	"muster/cmd/internal/hostaddr"
 	"muster/cmd/muster/console"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
@@ -235,7 +236,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	}
 	grant, err := me.Enroll(c.Context, t)
 	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
-		return fmt.Errorf("%w\nIf the servers have other addresses now, name one with -server-addr", err)
+		return explainUnreachable(err, t.Servers, hostaddr.System{})
 	} else if err != nil {
 		return err
 	}

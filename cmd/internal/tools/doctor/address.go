@@ -10,7 +10,7 @@ import (
 func checkAddress(_ context.Context, c *agentInfo) []Finding {
 	if why := c.stats().Text(stats.AddressMissing); why != "" {
 		const remedy = "repair the network, or set bind_addr to an address of this host. The agent then joins by itself"
-		return fail(remedy, "the agent has no address for the cluster, so its services are out of DNS: %s", why)
+		return fail(remedy, "the agent has no address for the cluster, so other hosts cannot use its services: %s", why)
 	}
 	if why := c.stats().Text(stats.AddressReason); why != "" {
 		return ok("%s, because %s", c.stats().Text(stats.Address), why)

@@ -32,8 +32,7 @@ type Agent interface {
 	Bind(netip.Addr) error
 	// Reaches reports whether a peer's host answers a connection from an address.
 	Reaches(ctx context.Context, from netip.Addr, peer netip.AddrPort) bool
-	// SetStranded is called at each look while an address is gone and the agent cannot move. It is called once with the
-	// zero Addr when the address is back.
+	// SetStranded is called at each look while an address is gone and the agent cannot move. The zero Addr ends that.
 	SetStranded(gone netip.Addr) error
 }
 
@@ -45,6 +44,8 @@ type Watcher struct {
 	Load   func() (config.Config, error)
 	Agent  Agent
 	Logger *slog.Logger
+	// OnlyServer reports whether the agent is a server that needs no other to lead. nil means that it is not.
+	OnlyServer func() bool
 
 	before   hostaddr.Addrs // the host's addresses at the last look that missed none
 	misses   int            // looks since then
@@ -111,7 +112,7 @@ func (w *Watcher) look(ctx context.Context) (*config.Config, error) {
 	// An address that the host never had is not gone: it belongs to a NAT gateway.
 	for _, a := range clusterAddrs(w.Running) {
 		if w.before.Has(a) && !host.Has(a) {
-			return w.replace(ctx, a)
+			return w.replace(ctx, a, host)
 		}
 	}
 
@@ -136,6 +137,11 @@ func (w *Watcher) look(ctx context.Context) (*config.Config, error) {
 // isGlobal leaves out the link-local addresses, which come and go with each container.
 func isGlobal(a hostaddr.Addr) bool { return a.IP().IsGlobalUnicast() }
 
+// isOnNetwork reports whether other hosts may reach an address.
+func isOnNetwork(a hostaddr.Addr) bool {
+	return isGlobal(a) && (a.Kind == hostaddr.Ordinary || a.Kind == hostaddr.Floating)
+}
+
 // isTimeToChoose reports whether an agent at an interim address chooses again. A route or a name may follow an address
 // at any time. But a choice loads all files, so it becomes rarer: the number of calm looks must be a power of two.
 func isTimeToChoose(calm int) bool { return bits.OnesCount(uint(calm)) <= 1 }
@@ -153,7 +159,7 @@ func (w *Watcher) awaitAddress(ctx context.Context) (*config.Config, error) {
 }
 
 // replace is a look of an agent whose address is gone.
-func (w *Watcher) replace(ctx context.Context, gone netip.Addr) (*config.Config, error) {
+func (w *Watcher) replace(ctx context.Context, gone netip.Addr, host hostaddr.Addrs) (*config.Config, error) {
 	next, err := w.choose(ctx)
 	if err == nil && slices.Contains(clusterAddrs(next), gone) {
 		err = fmt.Errorf("the configuration names %s: correct it", gone)
@@ -170,6 +176,13 @@ func (w *Watcher) replace(ctx context.Context, gone netip.Addr) (*config.Config,
 	}
 
 	w.missing.Store(new(err.Error()))
+
+	// Stranding keeps other hosts away from the lost address. An only server without a network answers no other host, so
+	// it would only take the names from its own programs.
+	if w.OnlyServer != nil && w.OnlyServer() && !slices.ContainsFunc(host, isOnNetwork) {
+		return nil, errors.Join(err, w.Agent.SetStranded(netip.Addr{}))
+	}
+
 	err = fmt.Errorf("%s is gone, so this node's services are out of DNS: %w", gone, err)
 	return nil, errors.Join(err, w.Agent.SetStranded(gone))
 }

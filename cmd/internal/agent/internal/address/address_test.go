@@ -165,3 +165,30 @@ func runLife(t *testing.T, o config.LoadOptions, agent fakeAgent, log *slog.Logg
 		running = (&Watcher{Running: running, Host: o.Host, Load: load, Agent: agent, Logger: log}).Run(ctx)
 	}
 }
+
+func TestOnlyServerIsStrandedOnlyOnANetwork(t *testing.T) {
+	for left, want := range map[string]string{"": "in", bridge: "in", public: "out"} {
+		synctest.Test(t, func(t *testing.T) {
+			host := scriptedHost{time.Now(), []string{old, left, left}}
+			o := config.LoadOptions{Host: host, Flags: map[string]any{"data_dir": t.TempDir(), "node_name": "n1"}}
+			load := func() (config.Config, error) { return o.Load(config.ReadFiles(nil)) }
+			running, err := load()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			var did []string
+			w := Watcher{
+				Running: &running, Host: host, Load: load, Agent: fakeAgent{&did}, Logger: slog.New(slog.DiscardHandler),
+				OnlyServer: func() bool { return true },
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*interval/2)
+			defer cancel()
+			w.Run(ctx)
+
+			if !slices.Equal(did, []string{want}) || w.Missing() == "" {
+				t.Errorf("with %q left, its services are %v because %q; want %s, and a reason", left, did, w.Missing(), want)
+			}
+		})
+	}
+}
