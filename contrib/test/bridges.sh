@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the recipe "Lookups in containers" of containers.md with a real Docker and a real Podman, on an enrolled host with
 # ACLs. Containers must find services and other names, also after reboots. The network must get no DNS, and containers no HTTP.
+# Behind a firewall, the recipe must take no name from a container.
 # Usage: contrib/test/bridges.sh [MUSTER-BINARY]. Needs root. ENGINES selects docker or podman.
 # shellcheck disable=SC2154 # the engine's file sets in_netns, namespace and containerd
 . "$(dirname "$0")/lib.sh"
@@ -27,6 +28,7 @@ at_exit unmount_etc
 
 # shellcheck source=/dev/null
 . "$repo/contrib/test/lib/$ENGINE.sh"
+export DOCKER_HOST=unix://$tmp/engine.sock # apply lists the networks
 install -m 755 "$MUSTER" "$tmp/muster"
 
 host=192.168.77.2 neighbour=192.168.77.1 outside=192.0.2.80
@@ -127,6 +129,16 @@ cp "$(command -v busybox)" "$tmp/root/bin/busybox"
 for applet in sh sed sleep nslookup nc; do ln -s busybox "$tmp/root/bin/$applet"; done
 tar -C "$tmp/root" -c . | capture engine import - "$image"
 
+# firewall DROP|ACCEPT: DROP lets in only loopback, replies and the cluster, as ufw would.
+firewall() {
+  on_host iptables -F INPUT
+  on_host iptables -A INPUT -i lo -j ACCEPT
+  on_host iptables -A INPUT -s "$neighbour" -j ACCEPT
+  on_host iptables -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+  on_host iptables -P INPUT "$1"
+}
+printed() { if grep -qF -- "$1" "$tmp/output"; then echo yes; else cat "$tmp/output"; fi; }
+
 step 'the recipe'
 check 'before it, nothing listens at the bridge' 0 "$(listens_at_bridge)"
 muster resolver plan -containers
@@ -181,6 +193,49 @@ muster resolver undo -containers
 check 'files of the recipe' '' "$(find /etc/muster.d /etc/docker -name '*resolver*' -o -name 'daemon.json*')"
 kill -HUP "${running[-1]}"
 check_within 10 'sockets at the bridge after a reload' 0 listens_at_bridge
+
+if [ "$ENGINE" = docker ]; then
+  step 'a firewall before the recipe'
+  stop_engine
+  start_engine
+  firewall DROP
+  check "a network of the user's needs no recipe" "$found" "$(lookups --network shop)"
+  check "nor does the host's network" "$found" "$(lookups --network host)"
+  check 'apply succeeds' no "$(succeeds muster resolver apply -containers)"
+  check 'it names the rule of ufw' yes "$(printed "ufw allow to $gateway port 53")"
+  check 'it leaves daemon.json alone' '' "$(find /etc/docker -name 'daemon.json*')"
+  check 'it leaves no link behind' '' "$(on_host ip -o link show master docker0)"
+
+  read -ra rule < <(grep -o 'iptables [^"]*' "$tmp/output")
+  on_host "${rule[@]}"
+  check 'apply succeeds with only UDP open' no "$(succeeds muster resolver apply -containers)"
+  on_host "${rule[@]/udp/tcp}"
+  check '--dns works with the printed rules' "$found" "$(lookups --dns "$gateway")"
+  check 'so does apply' yes "$(succeeds muster resolver apply -containers)"
+  stop_engine
+  start_engine
+  check_containers 'behind the firewall'
+
+  # This container has the address that the test of a bridge tries first.
+  engine network create --subnet 10.66.0.0/24 small >/dev/null
+  run top --network small --ip 10.66.0.254 "$image" sleep 1000
+  on_host iptables -I INPUT -s 10.66.0.254 -j DROP
+  check "check passes, and takes no container's address" yes "$(succeeds muster resolver check)"
+  check 'it has asked from the bridges' yes "$(printed 'containers reach the agent')"
+  engine rm -f top >/dev/null
+
+  step 'a firewall after the recipe, which admits only the default bridge'
+  firewall DROP
+  on_host iptables -A INPUT -i docker0 -j ACCEPT
+  check 'check passes' no "$(succeeds muster resolver check)"
+  check 'it names the other bridges' yes "$(printed 'containers on br-')"
+  muster resolver undo -containers
+  stop_engine
+  start_engine
+  check 'undo brings the names back' "$found" "$(lookups --network shop)"
+  check 'check passes after it' yes "$(succeeds muster resolver check)"
+  firewall ACCEPT
+fi
 
 step "a daemon.json of the user's"
 echo '{"log-driver": "local"}' >/etc/docker/daemon.json

@@ -3,7 +3,9 @@
 package bridges
 
 import (
+	"context"
 	"errors"
+	"net"
 )
 
 // Links shows the interfaces of this machine.
@@ -15,3 +17,9 @@ var ErrKeptOut = errors.New("the queries of containers are dropped")
 // Remedy says what ends ErrKeptOut.
 const Remedy = "take that port out of the bridge, or give the containers another bridge. " +
 	"If the network may ask too, put the address into addresses.dns, with port 53"
+
+// ErrNoBridge means that no bridge has an address. Its engine may not be running.
+var ErrNoBridge = errors.New("no bridge has that address now")
+
+// Dial opens a connection from where a container is. address is an IP address with a port.
+type Dial = func(ctx context.Context, network, address string) (net.Conn, error)

@@ -17,3 +17,9 @@ func (Links) Towards(netip.Addr) (int, error) { return 0, errNotLinux }
 
 // KeptOut implements server.Links.
 func (Links) KeptOut(netip.Addr) error { return nil }
+
+// Asking returns the bridges whose containers ask at an address.
+func Asking(netip.Addr, bool) ([]string, error) { return nil, errNotLinux }
+
+// AsContainer calls visit with a way to connect as a container on a bridge does.
+func AsContainer(string, func(Dial)) error { return errNotLinux }

@@ -45,12 +45,29 @@ func (s *commandSet) check(c *cli.Context) error {
 		}
 	}
 
+	if h.Live() && !c.IsSet("dns-addr") {
+		if err := s.checkContainers(c, h, report); err != nil {
+			return err
+		}
+	}
+
 	if err := s.Show(c, report, func(w io.Writer) { printReport(w, report) }); err != nil {
 		return err
 	}
 	if !report.OK {
 		return console.ErrReported
 	}
+	return nil
+}
+
+// checkContainers adds what Docker's containers get, if they ask the agent of this host.
+func (s *commandSet) checkContainers(c *cli.Context, h *hostdns.Host, report *hostdns.Report) error {
+	d, err := s.dnsSettings(c)
+	if err != nil || d.defaulted || len(d.remote) > 0 {
+		return err
+	}
+
+	hostdns.CheckContainers(c.Context, report, h, hostdns.Run, agentDNS(c, d), blockedBridges)
 	return nil
 }
 

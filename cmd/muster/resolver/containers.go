@@ -60,23 +60,34 @@ func (s *commandSet) makeContainerPlan(c *cli.Context) (*hostdns.Host, *hostdns.
 		return nil, nil, errors.New("the agent has no DNS: set ports.dns")
 	}
 
-	agent := hostdns.AgentDNS{
-		Known:        !d.defaulted,
-		Addrs:        addrsIn(slices.Concat(d.DNSAddrs, d.DNSTLSAddrs, d.DNSHTTPSAddrs, d.DNSQUICAddrs)),
-		Recursors:    d.DNSRecursors,
-		RecursorFile: d.DNSRecursorFile,
-	}
-	if c.IsSet("recursor") {
-		agent.Recursors = c.StringSlice("recursor")
-	}
-
 	listeners, err := port53Listeners(h)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	p, err := hostdns.NewContainerPlan(h, agent, listeners)
-	return h, p, err
+	p, err := hostdns.NewContainerPlan(h, agentDNS(c, d), listeners)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	p.CheckNames(c.Context, h, hostdns.Run)
+	return h, p, nil
+}
+
+func agentDNS(c *cli.Context, d *dnsSettings) hostdns.AgentDNS {
+	agent := hostdns.AgentDNS{
+		Known:          !d.defaulted,
+		Addrs:          addrsIn(slices.Concat(d.DNSAddrs, d.DNSTLSAddrs, d.DNSHTTPSAddrs, d.DNSQUICAddrs)),
+		Recursors:      d.DNSRecursors,
+		RecursorFile:   d.DNSRecursorFile,
+		ContainerAddrs: addrsIn(d.DNSContainerAddrs),
+		Domains:        append([]string{d.DNSDomain, d.DNSAltDomain}, d.DNSRecursorDomains...),
+	}
+	if c.IsSet("recursor") {
+		agent.Recursors = c.StringSlice("recursor")
+	}
+
+	return agent
 }
 
 // addrsIn returns the addresses of listeners such as "udp://127.0.0.1:8600".
@@ -147,7 +158,9 @@ func (s *commandSet) applyContainers(c *cli.Context) error {
 		if err != nil {
 			return fmt.Errorf("nothing is changed, because %w", err)
 		}
-		return nil
+
+		p.CheckFirewall(ctx, h, blockedBridges)
+		return ctx.Err()
 	})
 	if err != nil && reloaded { // the agent still runs with the file that is taken back
 		err = errors.Join(err, s.reloadAgent(context.WithoutCancel(ctx), c, h))
@@ -240,17 +253,17 @@ func (s *commandSet) checkContainerDNS(ctx context.Context, c *cli.Context, engi
 		if why := d.notListening["dns-containers "+at.String()]; why != "" {
 			return nil, fmt.Errorf("the agent cannot listen on %s: %s", at, why)
 		}
-		if err := askAsContainer(ctx, at, d.DNSDomain); err != nil {
+		if err := askFromHost(ctx, at, d.DNSDomain); err != nil {
 			return nil, err
 		}
-		report = append(report, fmt.Sprintf("The agent answers %s's containers at %s.", e.Name, e.Addr))
+		report = append(report, fmt.Sprintf("The agent listens for %s's containers at %s.", e.Name, e.Addr))
 	}
 
 	return report, nil
 }
 
-// askAsContainer asks from the address of a bridge, which is in the network of its containers.
-func askAsContainer(ctx context.Context, at netip.AddrPort, domain string) error {
+// askFromHost asks from the address of a bridge, which is in the network of its containers. It passes no firewall.
+func askFromHost(ctx context.Context, at netip.AddrPort, domain string) error {
 	o := dnsclient.Options{Timeout: hopTimeout}
 	if _, err := dnsclient.Query(ctx, at.String(), domain, "SOA", o); err != nil {
 		return fmt.Errorf("the agent does not answer at %s: %w", at, err)

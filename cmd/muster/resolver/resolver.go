@@ -54,6 +54,7 @@ func (s *commandSet) checkCommand() *cli.Command {
 		Usage:     "look up a name as programs do, and show where the lookup fails",
 		UsageText: s.Name + " resolver check [options] [NAME]",
 		Description: "NAME is consul.service.DOMAIN unless given. The check asks muster, the resolver, the servers in resolv.conf, and the system's own lookup, in this order.\n" +
+			"If Docker's containers ask the agent, it also asks from their bridges, which needs root.\n" +
 			"The exit code is 0 if all give muster's answer.",
 		Flags:  console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), console.FormatFlag())...),
 		Action: s.check,

@@ -25,7 +25,7 @@ type dnsSettings struct {
 	DNSDomain, DNSAltDomain, DNSRecursorFile   string
 	DNSAddrs, DNSRecursors, DNSReverseNetworks []string
 	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs   []string
-	DNSContainerAddrs                          []string
+	DNSContainerAddrs, DNSRecursorDomains      []string
 	DNSPort                                    int
 	from                                       string // origin of the settings, for messages
 

@@ -44,7 +44,7 @@ type Checker struct {
 
 // Hop is the result of one step of a lookup.
 type Hop struct {
-	Hop  string // "muster", "config", "resolver", "resolv.conf", "program"
+	Hop  string // "muster", "config", "resolver", "resolv.conf", "program", "containers"
 	OK   bool
 	Text string
 }

@@ -22,6 +22,9 @@ type AgentDNS struct {
 	Addrs        []netip.AddrPort // of all kinds of DNS, but not those for containers
 	Recursors    []string
 	RecursorFile string
+
+	ContainerAddrs []netip.AddrPort
+	Domains        []string // its zones, and the keys of recursor_domains
 }
 
 // ContainerPlan lists the changes that let a host's containers ask the agent. It is printed as JSON.
@@ -31,17 +34,20 @@ type ContainerPlan struct {
 	Notes   []string
 	Refused string   // why nothing will be written; empty if the plan can be applied
 	Steps   []string // what the user must do: instead if the plan is refused, and else in addition
+
+	agent     AgentDNS // with the recursors that the plan gives it
+	redirects bool     // a file or a step sends all of Docker's containers to the agent
 }
 
 // NewContainerPlan makes the plan for the engines that a host has. listeners are those on port 53 of this machine. It
 // fails only if a file or the host's interfaces cannot be read.
 func NewContainerPlan(h *Host, agent AgentDNS, listeners []Listener) (*ContainerPlan, error) {
-	p := &ContainerPlan{Engines: []Engine{}, Files: []File{}, Notes: []string{}, Steps: []string{}}
+	p := &ContainerPlan{Engines: []Engine{}, Files: []File{}, Notes: []string{}, Steps: []string{}, agent: agent}
 	for _, step := range []func() error{
 		func() error { return p.findEngines(h) },
 		func() error { p.requireFreePorts(h, agent, listeners); return nil },
 		func() error { return p.checkGuards(h, agent) },
-		func() error { return p.planAgent(h, agent) },
+		func() error { return p.planAgent(h, agent, listeners) },
 		func() error { return p.planEngines(h) },
 	} {
 		if err := step(); err != nil {
@@ -159,7 +165,7 @@ func openSockets(h *Host, agent AgentDNS, addr netip.Addr) []netip.AddrPort {
 	return slices.DeleteFunc(all, func(at netip.AddrPort) bool { return !covers(at.Addr(), addr) })
 }
 
-func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS) error {
+func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS, listeners []Listener) error {
 	var addrs []string
 	for _, e := range p.Engines {
 		if !slices.Contains(addrs, e.Addr.String()) {
@@ -168,11 +174,12 @@ func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS) error {
 	}
 	body := fmt.Sprintf("addresses {\n  dns_containers = %q\n}\n", strings.Join(addrs, " "))
 
-	file, err := p.recursorFile(h, agent)
+	file, err := p.recursorFile(h, agent, listeners)
 	if err != nil || p.Refused != "" {
 		return err
 	}
 	if file != "" {
+		p.agent.RecursorFile = file
 		body += "dns_config {\n" + recursorFileLine(file) + onlyLoopbackLine + "}\n"
 	}
 
@@ -196,7 +203,7 @@ const resolvedUpstreams = "/run/systemd/resolve/resolv.conf"
 
 // recursorFile returns the file from which the agent must take recursors, or "" if the user has given it some.
 // Containers send all their queries to the agent, so without recursors they would find no other name.
-func (p *ContainerPlan) recursorFile(h *Host, agent AgentDNS) (string, error) {
+func (p *ContainerPlan) recursorFile(h *Host, agent AgentDNS, listeners []Listener) (string, error) {
 	fromLastApply := strings.Contains(h.text(agentPath), recursorFileLine(agent.RecursorFile))
 	if len(agent.Recursors) > 0 || (agent.RecursorFile != "" && !fromLastApply) {
 		return "", nil
@@ -227,6 +234,13 @@ func (p *ContainerPlan) recursorFile(h *Host, agent AgentDNS) (string, error) {
 	rc, err := h.resolvConf()
 	if err != nil {
 		return "", err
+	}
+
+	// dnsmasq and unbound know all domains of the host, also where they have taken over the address of the stub.
+	for _, l := range listeners {
+		if l.Addr.Addr() == rc.first() && (isKind(l.Program, Dnsmasq) || isKind(l.Program, Unbound)) {
+			return resolvConfPath, nil
+		}
 	}
 
 	// systemd-resolved may pass other names to muster too, so its stub would close a loop.
@@ -279,6 +293,11 @@ func (p *ContainerPlan) planEngines(h *Host) error {
 	return nil
 }
 
+// dockerCost is what "dns" in daemon.json costs even on a plain host.
+const dockerCost = `with "dns" in ` + daemonJSON + ", all of Docker's containers ask the agent for every name, " +
+	"although only the default bridge needs that. They find no outside name while the agent is stopped. " +
+	`A later firewall or VPN can take names from them too: run "sudo muster resolver check" after such a change`
+
 // planDocker writes daemon.json if there is none. Docker has no directory for further files.
 func (p *ContainerPlan) planDocker(h *Host, addr netip.Addr) error {
 	settings, err := h.dockerSettings()
@@ -290,6 +309,9 @@ func (p *ContainerPlan) planDocker(h *Host, addr netip.Addr) error {
 		return err
 	}
 
+	p.redirects = !slices.Equal(settings.DNS, []string{addr.String()})
+	p.Notes = append(p.Notes, dockerCost)
+
 	line := fmt.Sprintf(`"dns": ["%s"]`, addr)
 	flagFile := h.dockerFlagIn("dns", "config-file")
 	switch {
@@ -300,7 +322,7 @@ func (p *ContainerPlan) planDocker(h *Host, addr netip.Addr) error {
 		return errors.Join(p.addFile(h, daemonJSON, text), p.addFile(h, daemonJSONCopy, text))
 	case len(settings.DNS) == 0:
 		p.leave("add %s to %s, which muster did not write, and restart Docker", line, daemonJSON)
-	case !slices.Equal(settings.DNS, []string{addr.String()}):
+	case p.redirects:
 		p.leave("set %s in %s, and restart Docker. Its present servers can be the agent's recursors", line, daemonJSON)
 	}
 

@@ -122,17 +122,22 @@ func (h *Host) resolvConf() (*resolvConf, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read %s: %w", resolvConfPath, err)
 	}
-	rc := &resolvConf{exists: err == nil, real: real, text: text}
+	return &resolvConf{exists: err == nil, real: real, text: text, servers: nameserversIn(text)}, nil
+}
+
+// nameserversIn returns the servers in a text with the format of resolv.conf.
+func nameserversIn(text string) []netip.Addr {
+	var servers []netip.Addr
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) < 2 || f[0] != "nameserver" {
 			continue
 		}
 		if a, err := netip.ParseAddr(f[1]); err == nil { // glibc also skips invalid addresses
-			rc.servers = append(rc.servers, a.Unmap())
+			servers = append(servers, a.Unmap())
 		}
 	}
-	return rc, nil
+	return servers
 }
 
 // first returns the server that is queried first. The default is 127.0.0.1.
