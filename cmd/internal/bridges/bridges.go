@@ -3,9 +3,7 @@
 package bridges
 
 import (
-	"context"
 	"errors"
-	"net"
 )
 
 // Links shows the interfaces of this machine.
@@ -20,6 +18,3 @@ const Remedy = "take that port out of the bridge, or give the containers another
 
 // ErrNoBridge means that no bridge has an address. Its engine may not be running.
 var ErrNoBridge = errors.New("no bridge has that address now")
-
-// Dial opens a connection from where a container is. address is an IP address with a port.
-type Dial = func(ctx context.Context, network, address string) (net.Conn, error)

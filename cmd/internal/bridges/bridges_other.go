@@ -21,5 +21,5 @@ func (Links) KeptOut(netip.Addr) error { return nil }
 // Asking returns the bridges whose containers ask at an address.
 func Asking(netip.Addr, bool) ([]string, error) { return nil, errNotLinux }
 
-// AsContainer calls visit with a way to connect as a container on a bridge does.
-func AsContainer(string, func(Dial)) error { return errNotLinux }
+// AsContainer calls visit in the place of a container on a bridge.
+func AsContainer(string, func()) error { return errNotLinux }

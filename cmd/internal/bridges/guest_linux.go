@@ -1,7 +1,6 @@
 package bridges
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -57,12 +56,13 @@ func ipv4Of(l netlink.Link) ([]netlink.Addr, error) {
 	return addrs, nil
 }
 
-// AsContainer calls visit with a way to connect as a container on a bridge does. It needs root.
+// AsContainer calls visit in the place of a container on a bridge. It needs root. Only the sockets that visit opens
+// in its own goroutine are in that place, as they are when it dials one IP address.
 //
 // A query from the host to its own bridge goes over lo, which every firewall lets through. Only a packet that comes in
 // on the bridge shows what a container gets. So AsContainer plugs an empty network namespace into the bridge. The
 // namespace has no name, so the kernel removes it with its link even if this process is killed.
-func AsContainer(bridge string, visit func(Dial)) (err error) {
+func AsContainer(bridge string, visit func()) (err error) {
 	link, err := netlink.LinkByName(bridge)
 	if err != nil {
 		return fmt.Errorf("find the bridge %s: %w", bridge, err)
@@ -100,8 +100,10 @@ func AsContainer(bridge string, visit func(Dial)) (err error) {
 		return fmt.Errorf("take %s on %s: %w", own, bridge, err)
 	}
 
-	visit(g.dial)
-	return nil
+	return g.do(func() error {
+		visit()
+		return nil
+	})
 }
 
 // guestLink is the name of a guest's end of its link.
@@ -153,14 +155,6 @@ func (g *guest) do(f func() error) error {
 	result := make(chan error)
 	g.work <- func() { result <- f() }
 	return <-result
-}
-
-func (g *guest) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
-	err = g.do(func() (err error) {
-		c, err = new(net.Dialer).DialContext(ctx, network, address)
-		return err
-	})
-	return c, err
 }
 
 // plugInto links the guest to a bridge, and returns the bridge's new port.

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"sync"
 
-	mdns "github.com/miekg/dns"
-
 	"muster/cmd/internal/bridges"
 	"muster/cmd/internal/tools/hostdns"
+	dnsclient "muster/dns/client"
 )
 
 // blockedBridges is the [hostdns.BridgeTest] of this machine.
@@ -22,7 +20,7 @@ func blockedBridges(ctx context.Context, e hostdns.Engine) ([]string, error) {
 	}
 
 	at := netip.AddrPortFrom(e.Addr, 53)
-	if !answers(ctx, new(net.Dialer).DialContext, "udp", at) {
+	if !answers(ctx, at) {
 		return nil, errors.New(`the agent does not even answer this host there: run "muster doctor"`)
 	}
 
@@ -31,9 +29,7 @@ func blockedBridges(ctx context.Context, e hostdns.Engine) ([]string, error) {
 	var tests sync.WaitGroup
 	for i, name := range names {
 		tests.Go(func() {
-			errs[i] = bridges.AsContainer(name, func(dial bridges.Dial) {
-				silent[i] = !answers(ctx, dial, "udp", at) || !answers(ctx, dial, "tcp", at)
-			})
+			errs[i] = bridges.AsContainer(name, func() { silent[i] = !answers(ctx, at) })
 		})
 	}
 	tests.Wait()
@@ -48,25 +44,16 @@ func blockedBridges(ctx context.Context, e hostdns.Engine) ([]string, error) {
 	return blocked, cmp.Or(errs...) // usually all have the same cause
 }
 
-// answers reports whether the agent replies at all. It asks twice, because a new port of a bridge may lose a packet.
-func answers(ctx context.Context, dial bridges.Dial, network string, at netip.AddrPort) bool {
-	ask := func() error {
-		ctx, cancel := context.WithTimeout(ctx, hopTimeout)
-		defer cancel()
-
-		conn, err := dial(ctx, network, at.String())
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-
-		query := new(mdns.Msg).SetQuestion("localhost.", mdns.TypeA) // it needs no recursor
-		_, _, err = new(mdns.Client).ExchangeWithConnContext(ctx, query, &mdns.Conn{Conn: conn})
-		return err
+// answers reports whether the agent replies over both UDP and TCP. It tries twice, because a new port of a bridge may
+// lose a packet.
+func answers(ctx context.Context, at netip.AddrPort) bool {
+	replies := func(o dnsclient.Options) bool {
+		_, err := dnsclient.Query(ctx, at.String(), "localhost", "A", o) // this name needs no recursor
+		return err == nil
 	}
 
 	for range 2 {
-		if ask() == nil {
+		if replies(dnsclient.Options{Timeout: hopTimeout}) && replies(dnsclient.Options{Timeout: hopTimeout, TCP: true}) {
 			return true
 		}
 	}

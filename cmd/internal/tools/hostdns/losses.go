@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	mdns "github.com/miekg/dns"
-
 	"muster/cmd/internal/bridges"
 )
 
@@ -59,10 +57,12 @@ func (a AgentDNS) listensAt(server netip.AddrPort) bool {
 
 // knows reports whether the agent answers a domain itself, or has servers for it.
 func (a AgentDNS) knows(domain string) bool {
+	dotted := func(name string) string { return "." + strings.ToLower(strings.Trim(name, ".")) }
+
 	// VPNs claim dozens of reverse zones, and no container finds a host by them.
 	known := append([]string{"in-addr.arpa", "ip6.arpa"}, a.Domains...)
 	return slices.ContainsFunc(known, func(parent string) bool {
-		return parent != "" && mdns.IsSubDomain(mdns.Fqdn(parent), mdns.Fqdn(domain))
+		return parent != "" && strings.HasSuffix(dotted(domain), dotted(parent))
 	})
 }
 
