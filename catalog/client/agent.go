@@ -111,6 +111,14 @@ func (c *Client) Ready(ctx context.Context) error {
 	return err
 }
 
+// ReadyWithCurrentSettings is like [Client.Ready], but also fails while the agent runs with its former settings or with
+// HTTPS closed. Agents before 0.4.0 answer as for Ready.
+func (c *Client) ReadyWithCurrentSettings(ctx context.Context) error {
+	query := url.Values{"current-settings": {"true"}}
+	_, err := c.call(ctx, apiCall{method: http.MethodGet, path: "/v1/health/ready", query: query})
+	return err
+}
+
 // Leave makes the agent leave the cluster and stop.
 func (c *Client) Leave(ctx context.Context) error {
 	_, err := c.put(ctx, "/v1/agent/leave", "", nil, nil)

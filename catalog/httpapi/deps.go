@@ -46,6 +46,7 @@ type Deps struct {
 	Zones          ZoneSigner                                 // nil on client agents
 	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
 	Readiness      Readiness                                  // needed for /v1/health/ready
+	UnusedSettings func() error                               // why ?current-settings fails there; may be nil
 	Metrics        *metrics.HTTP
 	MetricsHandler func(metrics.Health) http.Handler // serves /metrics
 	Answers        func() *state.Snapshot            // the catalog as DNS sees it, for /metrics; nil on client agents
@@ -124,7 +125,8 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		agent.Routes(agent.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
 			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, Readiness: d.Readiness,
-			Series: d.Series, MetricsHandler: d.MetricsHandler, Answers: d.Answers, Logs: d.Logs, UI: d.UI,
+			UnusedSettings: d.UnusedSettings,
+			Series:         d.Series, MetricsHandler: d.MetricsHandler, Answers: d.Answers, Logs: d.Logs, UI: d.UI,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		discovery.Routes(discovery.Deps{

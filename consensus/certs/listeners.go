@@ -74,7 +74,7 @@ func (s Stores) WatchExpiry(ctx context.Context, log *slog.Logger, enrolled bool
 	}
 	for ctx.Err() == nil {
 		for i, store := range s.all() {
-			if store != nil {
+			if store.Loaded() {
 				notices[i].log(log, listenerNames[i], store.Start(), store.Expiry(), time.Now())
 			}
 		}

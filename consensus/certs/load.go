@@ -29,6 +29,7 @@ type material struct {
 	expired  error     // names the files that had expired when loaded; nil if none
 	warnings []string
 	sum      [sha256.Size]byte // hash of all files, to detect changes
+	unloaded bool              // only cfg is set; see [Unloaded]
 
 	// The TLS sessions of the server port end with the material. A session stands for the certificates that both sides
 	// showed at its start. If it outlived a reload, a renewed host would go on under its former certificate.

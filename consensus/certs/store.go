@@ -30,6 +30,16 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
+// Unloaded returns a store for files that cannot be used yet. Every handshake fails until a reload succeeds.
+func Unloaded(cfg Config) *Store {
+	s := &Store{}
+	s.current.Store(&material{cfg: cfg, unloaded: true})
+	return s
+}
+
+// Loaded reports whether there is a store, and it has read its files.
+func (s *Store) Loaded() bool { return s != nil && !s.current.Load().unloaded }
+
 // Change is a validated set of certificates that is not in use yet.
 type Change struct {
 	store *Store
@@ -130,7 +140,7 @@ func (s *Store) DNSConfig(protocols ...string) (*tls.Config, error) {
 }
 
 func (s *Store) listenerConfig(resume bool, protocols ...string) (*tls.Config, error) {
-	if s.current.Load().own == nil {
+	if s.Loaded() && s.Own() == nil {
 		return nil, errors.New("a cert_file and a key_file are needed")
 	}
 	return &tls.Config{

@@ -23,6 +23,10 @@ func CheckRestart(cfg *config.Config) error {
 			strings.Join(o.Mistakes, "\n"))
 	}
 
+	if cfg.ClosedHTTPS != nil {
+		return fmt.Errorf("the agent would start without HTTPS:\n%w", cfg.ClosedHTTPS)
+	}
+
 	if err := datadir.CheckNodeID(cfg.DataDir, cfg.NodeID); err != nil {
 		return err
 	}

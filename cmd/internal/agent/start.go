@@ -86,6 +86,10 @@ func (a *Agent) Start() error {
 	}
 	a.logDNSAddrs()
 	a.cfgFiles.Started()
+	if arrival := config.NewArrival(a.config()); arrival != nil {
+		a.background("missing files", func(ctx context.Context) { a.awaitMissingFiles(ctx, arrival) })
+	}
+	a.background("https certificate", a.awaitHTTPSCertificate)
 	a.background("config files", a.cfgFiles.Run)
 	a.http.Start()
 	a.listeners.Look()

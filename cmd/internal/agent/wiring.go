@@ -19,6 +19,7 @@ import (
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
 	"muster/cmd/internal/migration/adoption"
+	"muster/consensus/certs"
 	"muster/consensus/enroll"
 	"muster/metrics"
 	"muster/probes"
@@ -73,8 +74,11 @@ func (a *Agent) build(cfg *config.Config) error {
 		a.copied = true
 		self.Refusal.Set(err, a.logs.With("component", "enrolment"))
 	}
-	if a.certs, err = cfg.ListenerCerts().Load(a.logs.Logger); err != nil {
+	if a.certs, err = cfg.StartCerts().Load(a.logs.Logger); err != nil {
 		return err
+	}
+	if cfg.ClosedHTTPS != nil {
+		a.certs.HTTPS = certs.Unloaded(cfg.HTTPSCerts())
 	}
 	self.Certs = a.certs.RPC
 

@@ -25,12 +25,15 @@ type accepted struct {
 	// Started are the files with settings at the agent's start, if a reload has since left keys that wait for a restart.
 	// The agent has never run with the new values of those keys.
 	Started *[]acceptedFile `json:",omitempty"`
-	// Definitions are the files with services and checks, and those that hold nothing.
+	// Definitions are the files with services and checks, and those that hold nothing. After a start with a wrong file,
+	// a file may be here in several versions, the oldest first.
 	Definitions []acceptedFile `json:",omitempty"`
-	// Deleted are the IDs of services in Definitions that a start has found deleted.
+	// Deleted are the IDs of services in Definitions that do not run in any version.
 	Deleted []string `json:",omitempty"`
 	// Strict is strict_service_files.
 	Strict bool `json:",omitempty"`
+	// Flags is the hash of the agent's flags. 0.3.0 ignores it, and saves none.
+	Flags string `json:",omitempty"`
 }
 
 // acceptedFile is one version of a config file.
@@ -39,6 +42,8 @@ type acceptedFile struct {
 	Text string `json:",omitempty"`
 	// SHA256 stands in for a text that is not saved. The version is then known only while the file is unchanged.
 	SHA256 []byte `json:",omitempty"`
+	// Unused are the units that the agent has not taken from this version. 0.3.0 ignores it, and takes the oldest one.
+	Unused []unitID `json:",omitempty"`
 }
 
 func (a acceptedFile) isKnown() bool { return a.SHA256 == nil }
@@ -98,7 +103,7 @@ func completed(list []acceptedFile, now map[string]configFile) []acceptedFile {
 	for i, a := range list {
 		f := now[a.Path]
 		if sum := sha256.Sum256(f.text); !a.isKnown() && bytes.Equal(a.SHA256, sum[:]) {
-			list[i] = acceptedFile{Path: a.Path, Text: string(f.text)}
+			list[i] = acceptedFile{Path: a.Path, Text: string(f.text), Unused: a.Unused}
 		}
 	}
 	return list
@@ -174,7 +179,15 @@ func (c *Config) SaveAccepted() error {
 	if c.DataDir == "" || c.Origin == nil {
 		return nil
 	}
-	if err := c.accepted().save(c.DataDir); err != nil {
+
+	// The accepted files of 0.3.0 may have the only copy of the enrolment, so they are replaced last.
+	if err := c.saveEnrolment(); err != nil {
+		return fmt.Errorf("save a copy of %s: %w", EnrolmentFile, err)
+	}
+
+	record := c.accepted()
+	record.Flags = c.Origin.flags
+	if err := record.save(c.DataDir); err != nil {
 		return fmt.Errorf("save the accepted config files: %w", err)
 	}
 	return nil
@@ -186,11 +199,8 @@ func (a accepted) save(dataDir string) error {
 		return err
 	}
 
-	path := filepath.Join(dataDir, acceptedName)
-	if saved, _ := os.ReadFile(path); !bytes.Equal(saved, data) { // what cannot be read is written anew
-		if err := atomicfile.Replace(path, data); err != nil {
-			return err
-		}
+	if err := replaceIfChanged(filepath.Join(dataDir, acceptedName), data); err != nil {
+		return err
 	}
 
 	former := filepath.Join(dataDir, formerAcceptedName)
@@ -198,4 +208,11 @@ func (a accepted) save(dataDir string) error {
 		return nil
 	}
 	return atomicfile.Remove(former)
+}
+
+func replaceIfChanged(path string, data []byte) error {
+	if saved, _ := os.ReadFile(path); bytes.Equal(saved, data) { // what cannot be read is written anew
+		return nil
+	}
+	return atomicfile.Replace(path, data)
 }

@@ -114,8 +114,11 @@ func (c *Config) DNSContainerListen() []string {
 	return c.clientListen(containersKey, 53)
 }
 
-// HTTPSListen returns the HTTPS API's addresses as "ip:port". It is empty if HTTPS is off.
+// HTTPSListen returns the HTTPS API's addresses as "ip:port". It is empty if HTTPS is off or closed.
 func (c *Config) HTTPSListen() []string {
+	if c.ClosedHTTPS != nil {
+		return nil
+	}
 	return c.clientListen(httpsKey, c.Ports.HTTPS)
 }
 

@@ -20,6 +20,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/admission"
+	"muster/catalog/pkg/decode"
 	"muster/catalog/source/consul"
 	"muster/catalog/source/docker"
 	"muster/catalog/source/kubernetes"
@@ -54,6 +55,8 @@ type Config struct {
 	Ports     Ports `key:"ports.*" reload:"no"`
 	// NoAddress says why the agent lacks an address for the cluster, or is empty; see [Config.Waits].
 	NoAddress string
+	// ClosedHTTPS says why the certificate of HTTPS cannot be used, or is nil. Only a start sets it.
+	ClosedHTTPS *decode.Problem
 	// AddrChoice is nil after the function [Load].
 	AddrChoice *AddrChoice
 

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"errors"
+	"path/filepath"
 	"slices"
 )
 
@@ -42,4 +43,25 @@ func (f *Files) RefusingEmptied(running *Files) *Files {
 func (f *Files) RefusingEmptiedSettings(running *Files) *Files {
 	before := running.byPath()
 	return f.refusingEmptied(func(file configFile) bool { return outlineOf(file.path, before[file.path].text).hasSettings() })
+}
+
+// warnEmptied names the empty files, except those that the agent is known to have accepted without content.
+func (b *builder) warnEmptied(files *Files) {
+	for _, f := range files.list {
+		dataDir := b.dataDirFor(f.path)
+		isDraft := dataDir == "" && slices.Contains(files.paths, f.path) // a single file of no known agent
+		if f.isEmpty() && !isDraft && mayHaveHadContent(absolute(f.path), dataDir) {
+			b.warn(f.path + ": is empty. An agent that has run with its content takes that for a mistake: " +
+				"restore it, delete it, or write {}")
+		}
+	}
+}
+
+func mayHaveHadContent(path, dataDir string) bool {
+	record, _ := readAccepted(dataDir, &Files{}) // without a record, every file may
+	all := slices.Concat(record.Settings, record.Definitions)
+
+	_, had := versionsOf(all)[path]
+	knowsDirectory := slices.ContainsFunc(all, func(a acceptedFile) bool { return filepath.Dir(a.Path) == filepath.Dir(path) })
+	return had || !knowsDirectory
 }

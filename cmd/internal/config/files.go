@@ -19,6 +19,8 @@ type Files struct {
 	list     []configFile // in the order of decoding
 	warnings []string
 	skipped  []string // see [Config.Skipped]
+	// forStart makes a bad certificate of HTTPS a [Config.ClosedHTTPS], and no error.
+	forStart bool
 }
 
 // configFile is what a path held.
@@ -32,6 +34,8 @@ type configFile struct {
 	pipe bool
 	// onlySettings leaves out the file's services and checks.
 	onlySettings bool
+	// unused is [acceptedFile.Unused].
+	unused []unitID
 }
 
 // ReadFiles reads files of any name, and the *.json and *.hcl files of directories in name order. It skips

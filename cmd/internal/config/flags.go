@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -128,6 +129,31 @@ func (r *reader) flags(given map[string]any) {
 		panic(err) // flags hold only numbers, strings and lists of them
 	}
 	r.decode("", text)
+}
+
+// flagsHash identifies all flags that give settings or name files. Agents save it, so its form must not change.
+func (o LoadOptions) flagsHash() string {
+	hash := sha256.New()
+	for _, path := range o.Paths {
+		fmt.Fprintf(hash, "path %q\n", absolute(path))
+	}
+	for _, text := range o.Texts {
+		fmt.Fprintf(hash, "hcl %q\n", text)
+	}
+	for _, key := range sortedKeys(o.Flags) {
+		if key != "data_dir" { // the hash is saved in that directory, and moves with it
+			fmt.Fprintf(hash, "%s %q\n", key, fmt.Sprint(o.Flags[key]))
+		}
+	}
+	return fmt.Sprintf("%x", hash.Sum(nil))
+}
+
+// packagedFlags are those of muster.service.
+func packagedFlags() LoadOptions {
+	return LoadOptions{
+		Paths: []string{"/usr/share/muster/service.json", PackageConfigDir},
+		Flags: map[string]any{"data_dir": PackageDataDir},
+	}
 }
 
 // flagOf returns the flag that sets a key path, followed by the entry's name for a map.

@@ -61,9 +61,11 @@ type Loader func(*Files) (Config, error)
 
 // refusal is the error of a configuration with mistakes. It also has the settings that [Start] needs.
 type refusal struct {
-	problems decode.Problems
-	dataDir  string
-	strict   bool
+	problems     decode.Problems
+	dataDir      string
+	strict       bool
+	flags        string   // their hash
+	missingCerts []string // the paths of certificates and keys that cannot be read
 	// byStore is set if the files load, and only the store of registrations refuses them. Their settings are valid then.
 	byStore bool
 }
@@ -114,6 +116,8 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 		o.Template = evaluator(o.Host)
 	}
 	b := builderOf(o, files)
+	b = b.keepingEnrolment(o, files, b.cfg.DataDir)
+	b.forStart = files.forStart
 	b.evaluate = o.Template
 	b.host, b.hostErr = o.Host.Addrs()
 	b.findPrivate()
@@ -122,20 +126,33 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 	b.portClashes()
 	fatal, tolerated := b.sorted().Split()
 	if len(fatal) > 0 {
-		return Config{}, &refusal{problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles}
+		return Config{}, &refusal{
+			problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles,
+			flags: o.flagsHash(), missingCerts: b.missingCerts,
+		}
 	}
 	for _, p := range tolerated {
 		b.warn(p.Error())
 	}
 	b.cfg.Warnings, b.cfg.Skipped = b.warnings, files.skipped
-	b.cfg.Origin = &Origin{Files: files, services: b.serviceIDs, checks: b.checkIDs}
+	b.cfg.Origin = &Origin{
+		Files: files, services: b.serviceIDs, checks: b.checkIDs, flags: o.flagsHash(), enrolment: b.enrolment,
+	}
 	return b.cfg, nil
 }
 
 // Validate checks config files like Load, but skips what depends on flags or on the machine that the agent will run on.
 // Run by root, it also reports the files that the agent's user cannot read.
 func Validate(paths []string) (warnings []string, problems decode.Problems) {
-	b := newBuilder(LoadOptions{Paths: paths})
+	files := ReadFiles(paths)
+	b := builderOf(LoadOptions{}, files)
+	for _, path := range paths {
+		if dataDir := b.dataDirFor(path); b.enrolment.path == "" && isEnrolmentDir(path, dataDir) {
+			b = b.keepingEnrolment(LoadOptions{}, files, dataDir)
+		}
+	}
+
+	b.warnEmptied(files)
 	b.validateOnly = true
 	b.build()
 	b.portClashes()
@@ -155,8 +172,11 @@ type builder struct {
 	extra        *extraKeys
 	serviceIDs   claims
 	checkIDs     claims
-	validateOnly bool // flags and the machine are unknown
-	private      bool // the machine has no public address
+	validateOnly bool       // flags and the machine are unknown
+	private      bool       // the machine has no public address
+	forStart     bool       // see [Files]
+	missingCerts []string   // see [refusal]
+	enrolment    configFile // [EnrolmentFile] or its copy; may be zero
 
 	host      hostaddr.Addrs
 	hostErr   error            // why they are not known

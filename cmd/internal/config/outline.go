@@ -103,14 +103,14 @@ func beginsAsServiceFile(text []byte) bool {
 }
 
 var namePattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\b(?:(?:name|id)"?\s*[:=]|service)\s*"([^"\s,]+)`)
+	return regexp.MustCompile(`\b(?:(name|id|serviceid)"?\s*[:=]|service)\s*"([^"\s,]+)`)
 })
 
-// namesIn returns the folded names and IDs that a text shows.
-func namesIn(text []byte) []string {
-	var names []string
+// namesIn returns the folded names and IDs that a text shows. The value is false for one that is only a service_id.
+func namesIn(text []byte) map[string]bool {
+	names := map[string]bool{}
 	for _, match := range namePattern().FindAllStringSubmatch(foldText(text), -1) {
-		names = append(names, match[1])
+		names[match[2]] = names[match[2]] || match[1] != "serviceid"
 	}
 	return names
 }
@@ -122,18 +122,19 @@ var guardPattern = sync.OnceValue(func() *regexp.Regexp {
 // showsGuard reports whether a text shows a setting that restricts access to the agent.
 func showsGuard(text []byte) bool { return guardPattern().MatchString(foldText(text)) }
 
-// mayCheckOthers reports whether a wrong file may hold checks for the services of other files. The end of a file that
-// was cut off may have held anything.
-func mayCheckOthers(f configFile) bool {
-	text := foldText(f.text)
-	cutOff := strings.Count(text, "{") > strings.Count(text, "}") || !strings.Contains(text, "}")
-	if f.err != nil || cutOff || strings.Contains(text, "serviceid") {
-		return true
-	}
+var keyPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(\w+)"?\s*[:={]`) })
 
-	o := outlineOf(f.path, f.text)
-	if !o.parses {
-		o.top = []string{firstWord().FindStringSubmatch(text)[1]}
-	}
-	return slices.ContainsFunc(o.top, func(key string) bool { return key != "service" && key != "services" })
+// showsNewSetting reports whether a text shows the key of a setting, at any depth, that its former version lacks.
+func showsNewSetting(text, former []byte) bool {
+	had := keyPattern().FindAllString(foldText(former), -1)
+	return slices.ContainsFunc(keyPattern().FindAllStringSubmatch(foldText(text), -1), func(match []string) bool {
+		return slices.Contains(settingKeys(), match[1]) && !slices.Contains(had, match[0])
+	})
+}
+
+// showsLooseChecks reports whether a text shows checks outside a service.
+func showsLooseChecks(text []byte) bool {
+	folded := foldText(text)
+	first := firstWord().FindStringSubmatch(folded)[1]
+	return strings.HasPrefix(first, "ch") || strings.Contains(folded, "serviceid")
 }

@@ -1,8 +1,8 @@
 package config
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -29,7 +29,12 @@ type Origin struct {
 	// Unrecorded is set if there are Mistakes, and no accepted versions were found. Services may be missing then.
 	Unrecorded bool
 
-	services, checks claims // where each ID is defined
+	services, checks claims     // where each ID is defined
+	flags            string     // their hash
+	enrolment        configFile // [EnrolmentFile] or its copy; may be zero
+
+	found        *Files   // if there are Mistakes: the files as the start has found them
+	missingCerts []string // and the certificates that it could not read
 
 	record  *accepted       // to save; nil means that Files tell it
 	started *[]acceptedFile // after a reload: the settings of the start
@@ -67,6 +72,7 @@ type start struct {
 	lenient bool // the agent has run before, and is not strict
 
 	recorded    bool     // the accepted files were found
+	sameFlags   bool     // the agent has run with them under its present flags
 	saved       accepted // as it is on the disk
 	settings    versions // of saved, with all texts that are known
 	definitions versions
@@ -74,15 +80,17 @@ type start struct {
 }
 
 func newStart(load Loader, files *Files) *start {
+	files = files.with(files.list)
+	files.forStart = true
+
 	s := &start{load: load, files: files, now: map[string]configFile{}}
 	s.cfg, s.err = s.loadAndVet(files)
 
-	strict := s.cfg.StrictServiceFiles
-	s.dataDir = s.cfg.DataDir
-	if refused, is := errors.AsType[*refusal](s.err); is {
-		strict = refused.strict
-		s.dataDir = refused.dataDir
+	refused, is := errors.AsType[*refusal](s.err)
+	if !is {
+		refused = s.cfg.refuse(nil)
 	}
+	s.dataDir = refused.dataDir
 	if !hasRun(s.dataDir) {
 		return s
 	}
@@ -93,6 +101,7 @@ func newStart(load Loader, files *Files) *start {
 	saved, err := readAccepted(s.dataDir, files)
 	s.saved = saved
 	s.recorded = err == nil
+	s.sameFlags = refused.flags == cmp.Or(saved.Flags, packagedFlags().flagsHash())
 	recordIsLost := err != nil && !errors.Is(err, fs.ErrNotExist) // what has damaged it may have emptied any file
 	s.settings = versionsOf(completed(saved.Settings, s.now))
 	s.definitions = versionsOf(completed(saved.Definitions, s.now))
@@ -107,19 +116,40 @@ func newStart(load Loader, files *Files) *start {
 	}
 
 	// The file that asks for strictness may be the wrong one.
-	s.lenient = !strict && !(saved.Strict && s.wrongSettings() != "")
+	s.lenient = !refused.strict && !(saved.Strict && s.wrongSettings() != "")
 	return s
 }
 
 // result returns the configuration with the present settings.
 func (s *start) result() (Config, error) {
-	if s.err == nil {
-		return s.cfg, nil
+	cfg, ok := s.cfg, s.err == nil
+	if !ok {
+		cfg, ok = s.withoutWrongServices()
 	}
-	if cfg, ok := s.withoutWrongServices(); ok {
+	if !ok {
+		return Config{}, s.err
+	}
+	if cfg.ClosedHTTPS == nil {
 		return cfg, nil
 	}
-	return Config{}, s.err
+
+	// A damaged certificate of HTTPS must not take DNS away. But if the settings name other files than before, they may
+	// have a typo, and the former ones keep HTTPS open.
+	refused := cfg.refuse(decode.Problems{*cfg.ClosedHTTPS})
+	refused.missingCerts = []string{cfg.TLS.HTTPS.CertFile, cfg.TLS.HTTPS.KeyFile}
+	if former, ok := s.withAcceptedSettings(refused); !s.lenient || (ok && former.ClosedHTTPS == nil) {
+		return Config{}, refused
+	}
+	return cfg, nil
+}
+
+// refuse returns the error for mistakes in a configuration that loads.
+func (c *Config) refuse(problems decode.Problems) *refusal {
+	refused := &refusal{problems: problems, dataDir: c.DataDir, strict: c.StrictServiceFiles}
+	if c.Origin != nil {
+		refused.flags = c.Origin.flags
+	}
+	return refused
 }
 
 // loadAndVet loads files, and also finds the mistakes that only the store of registrations knows.
@@ -133,8 +163,9 @@ func (s *start) loadAndVet(files *Files) (Config, error) {
 		return cfg, nil
 	}
 
-	problems := cfg.Origin.place(err)
-	return Config{}, &refusal{problems: problems, dataDir: cfg.DataDir, strict: cfg.StrictServiceFiles, byStore: true}
+	refused := cfg.refuse(cfg.Origin.place(err))
+	refused.byStore = true
+	return Config{}, refused
 }
 
 // vetDefinitions returns the error that the store of registrations would give at the agent's start.
@@ -176,7 +207,11 @@ func (s *start) wrongFiles() []configFile {
 }
 
 func isAmong(f configFile, files []configFile) bool {
-	return slices.ContainsFunc(files, func(other configFile) bool { return other.path == f.path })
+	return slices.ContainsFunc(files, func(other configFile) bool { return absolute(other.path) == absolute(f.path) })
+}
+
+func (s *start) filesExcept(others []configFile) []configFile {
+	return slices.DeleteFunc(slices.Clone(s.files.list), func(f configFile) bool { return isAmong(f, others) })
 }
 
 // suspects returns the wrong files whose settings cannot be used. An unchanged file of settings is only the victim of
@@ -201,10 +236,12 @@ func (s *start) wrongSettings() string {
 // isServiceFile reports whether a wrong file holds only services and checks.
 //
 // For text that does not parse, that is a guess. Taking a service file for settings costs one failed start. Taking
-// settings for a service file leaves them out, which opens nothing: the agent has never run with them. That holds only
-// while the other settings are as they were. Otherwise a key may have moved here, or may be meant to guard a new one.
+// settings for a service file leaves them out. So a file is none if it shows a guard, or a key that may have moved here
+// from another file or from the flags.
 func (s *start) isServiceFile(f configFile) bool {
-	if s.showsLostSetting(f) {
+	was, hadDefinitions := s.definitions.of(f)
+	mayHaveFlag := !s.sameFlags && showsNewSetting(f.text, []byte(was.Text))
+	if showsGuard(f.text) || s.showsLostSetting(f) || mayHaveFlag {
 		return false
 	}
 
@@ -212,11 +249,7 @@ func (s *start) isServiceFile(f configFile) bool {
 	if f.err == nil && o.parses {
 		return o.isServiceFile()
 	}
-	if showsGuard(f.text) && s.changedValidSettings() != "" {
-		return false
-	}
 
-	was, hadDefinitions := s.definitions.of(f)
 	if _, hadSettings := s.settings.of(f); hadSettings {
 		return false
 	}
@@ -231,11 +264,9 @@ func (s *start) showsLostSetting(wrong configFile) bool {
 	text := foldText(wrong.text)
 	for path, was := range s.settings {
 		now := s.now[path]
-		if s.settings.has(now) {
+		hasCopy := filepath.Base(path) == EnrolmentFile && !now.isEnrolment() && isEnrolled(s.dataDir)
+		if s.settings.has(now) || hasCopy {
 			continue
-		}
-		if !was.isKnown() && showsGuard(wrong.text) {
-			return true
 		}
 
 		left := outlineOf(path, now.text).keys
@@ -258,44 +289,37 @@ func (s *start) withoutWrongServices() (Config, bool) {
 		return Config{}, false
 	}
 
-	if cfg, ok := s.withOtherFiles(); ok {
-		for _, f := range s.wrongFiles() {
-			cfg.Origin.Substitutes = append(cfg.Origin.Substitutes, s.substituteFor(f))
-		}
-		s.noteMistakes(&cfg, s.err)
-		return cfg, true
+	wrong := s.wrongFiles()
+	right := s.filesExcept(s.suspects())
+	for i, f := range right {
+		right[i].onlySettings = isAmong(f, wrong)
 	}
+	cfg, err := s.load(s.files.with(right))
 
-	suspects := s.suspects()
-	right := slices.DeleteFunc(slices.Clone(s.files.list), func(f configFile) bool { return isAmong(f, suspects) })
-	cfg, err := s.load(s.files.with(onlySettings(right)))
+	// No mistake names the file of a service that clashes with a setting, so all services stay as they were.
+	keepAll := err != nil
+	if keepAll {
+		cfg, err = s.load(s.files.with(onlySettings(right)))
+	}
 	if err != nil {
 		return Config{}, false
 	}
 
-	record := s.saved
-	record.Settings = acceptedOf(s.files.with(right), false).Settings
-	record.Started = nil
-	record.Strict = false
-	if !s.useAcceptedDefinitions(&cfg, record) {
+	record := accepted{Settings: acceptedOf(s.files.with(right), false).Settings}
+	if !s.useDefinitions(&cfg, record, keepAll) {
 		return Config{}, false
 	}
 
-	cfg.Origin.Substitutes = []string{"the agent uses the last accepted services and checks of all files, without deleted ones"}
 	s.noteMistakes(&cfg, s.err)
 	return cfg, true
 }
 
-func (s *start) substituteFor(f configFile) string {
-	if _, had := s.definitions.of(f); had {
-		return fmt.Sprintf("%s: the agent uses its last accepted services and checks", f.path)
-	}
-	return fmt.Sprintf("%s: the agent uses none of its services and checks", f.path)
-}
-
 // withAcceptedSettings returns the configuration with which the agent has last run. cause is why the files failed.
+//
+// Former files with new flags are settings that nobody has written. If ACLs have moved from -hcl into a file with a typo,
+// neither has them.
 func (s *start) withAcceptedSettings(cause error) (Config, bool) {
-	if !s.lenient || !s.recorded || s.saved.Strict {
+	if !s.lenient || !s.recorded || !s.sameFlags || s.saved.Strict {
 		return Config{}, false
 	}
 
@@ -309,6 +333,7 @@ func (s *start) withAcceptedSettings(cause error) (Config, bool) {
 			return Config{}, false
 		}
 		KeepFixed(&started, &cfg)
+		cfg.ClosedHTTPS = started.ClosedHTTPS
 	}
 
 	// An operator empties the raft directory to let a server join anew, and removes bootstrap in the same step. If that
@@ -318,7 +343,7 @@ func (s *start) withAcceptedSettings(cause error) (Config, bool) {
 		return Config{}, false
 	}
 
-	if !s.useAcceptedDefinitions(&cfg, s.saved) {
+	if !s.useDefinitions(&cfg, s.saved, true) {
 		return Config{}, false
 	}
 	cfg.Origin.Substitutes = []string{"the agent uses the last accepted settings, services and checks, without deleted services"}
@@ -345,7 +370,7 @@ func (s *start) filesOf(list []acceptedFile) (files []configFile, known bool) {
 			return nil, false
 		}
 
-		f := configFile{path: a.Path, text: []byte(a.Text)}
+		f := configFile{path: a.Path, text: []byte(a.Text), unused: a.Unused}
 		if now, exists := s.now[a.Path]; exists {
 			f.path = now.path // as the flags spell it
 		}
@@ -367,4 +392,8 @@ func (s *start) noteMistakes(cfg *Config, cause error) {
 	o.Mistakes = strings.Split(strings.TrimSpace(cause.Error()), "\n")
 	o.First = FirstOf(cause)
 	o.Unrecorded = !s.recorded
+	o.found = s.files
+	if refused, is := errors.AsType[*refusal](cause); is {
+		o.missingCerts = refused.missingCerts
+	}
 }

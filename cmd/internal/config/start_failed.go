@@ -70,6 +70,9 @@ func (a *Attempt) Failed(cause error) error {
 	if s.changedSettings() == "" {
 		return cause
 	}
+	if s.lenient && s.recorded && !s.sameFlags {
+		return fmt.Errorf("%w\nThe agent does not fall back to its last accepted files, because they may have run with other flags", cause)
+	}
 	if _, ok := s.withAcceptedSettings(cause); !ok {
 		return cause
 	}
@@ -107,11 +110,7 @@ func (s *start) changedSettings() string {
 	if path := s.wrongSettings(); path != "" {
 		return path
 	}
-	return s.changedValidSettings()
-}
 
-// changedValidSettings returns a file that parses and has new settings, or a file of settings that has changed, or "".
-func (s *start) changedValidSettings() string {
 	ran := s.settings
 	if s.saved.Started != nil {
 		ran = versionsOf(completed(*s.saved.Started, s.now))

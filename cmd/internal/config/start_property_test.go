@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog"
 	"muster/catalog/pkg/testsize"
 	"muster/cmd/internal/hostaddr/hosttest"
 )
@@ -21,8 +22,10 @@ type operator struct {
 	mistakes map[string]bad // by file
 	services map[string]int // how many checks each should have, by name
 	had      map[string]int // the same at the agent's last run
+	ports    map[string]int // the port that each should have
 	deleted  []string
-	rack     string // a setting that changes
+	rack     string   // a setting that changes
+	ranWith  []string // -hcl at the agent's last run
 	serial   int
 	log      []string
 }
@@ -63,7 +66,9 @@ func (o *operator) define(name string) {
 	case 3:
 		o.meant[o.unique("mixed")+".json"] = fmt.Sprintf(`{"ui": true, "check": {"name": "of-%s", "ttl": "1m", "service_id": %[1]q}}`, name)
 	}
-	o.meant[o.unique("service")+".json"] = fmt.Sprintf(`{"service": {"name": %q, "port": %d%s}}`, name, o.serial, inside)
+	file := o.unique("service") + ".json"
+	o.ports[name] = o.serial
+	o.meant[file] = fmt.Sprintf(`{"service": {"name": %q, "port": %d%s}}`, name, o.serial, inside)
 }
 
 func (o *operator) remove(name string) {
@@ -74,10 +79,24 @@ func (o *operator) remove(name string) {
 	delete(o.services, name)
 }
 
+// moveACLs moves the ACLs from their file to -hcl, or back.
+func (o *operator) moveACLs() {
+	if len(o.Texts) > 0 {
+		o.meant[o.unique("acl")+".json"] = o.Texts[0]
+		o.Texts = nil
+		return
+	}
+
+	file := o.filesOf("acl")[0]
+	o.Texts = []string{o.meant[file]}
+	delete(o.meant, file)
+	delete(o.mistakes, file)
+}
+
 // edit makes one ordinary change.
 func (o *operator) edit() {
 	names := sortedKeys(o.services)
-	switch n := o.IntN(6); {
+	switch n := o.IntN(8); {
 	case n == 0 || len(names) == 0:
 		o.define(o.unique("web"))
 	case n == 1:
@@ -90,7 +109,7 @@ func (o *operator) edit() {
 		o.define(name)
 	case n == 3: // a file gets another name
 		file := pick(o, sortedKeys(o.meant))
-		if file == "site.json" {
+		if file == "site.json" || file == EnrolmentFile {
 			return
 		}
 		renamed := o.unique("renamed") + ".json"
@@ -100,6 +119,11 @@ func (o *operator) edit() {
 	case n == 4:
 		o.rack = o.unique("rack")
 		o.meant["site.json"] = fmt.Sprintf(`{"node_meta": {"rack": %q}}`, o.rack)
+	case n == 5:
+		o.moveACLs()
+	case n == 6: // a tool deletes the files that it has not written
+		delete(o.meant, EnrolmentFile)
+		delete(o.mistakes, EnrolmentFile)
 	default:
 		clear(o.mistakes)
 	}
@@ -117,7 +141,7 @@ func (o *operator) err(accepted func(file string) bool) {
 		o.mistakes[file] = bad{text: text[:1+o.IntN(len(text)-1)]}
 	case n == 1 && accepted(file): // a new file that is empty holds no trace of what was meant
 		o.mistakes[file] = bad{text: ""}
-	case n == 2:
+	case n == 2 && file != EnrolmentFile: // there it is the same as a deletion
 		o.mistakes[file] = bad{text: dangling}
 	case n == 3: // the last quote is lost
 		at := strings.LastIndex(text, `"`)
@@ -151,7 +175,7 @@ func (o *operator) write(before texts) texts {
 	}
 	o.put(now)
 
-	o.log = append(o.log, fmt.Sprintf("%q", now))
+	o.log = append(o.log, fmt.Sprintf("%q -hcl %q", now, o.Texts))
 	return now
 }
 
@@ -161,12 +185,20 @@ func (o *operator) broken(promise string, args ...any) {
 }
 
 // restart does what an operator and the service manager do, and checks each promise.
-func (o *operator) restart() Config {
+func (o *operator) restart() {
 	predicted, predictedErr := Start(o.Load, ReadFiles(o.Paths))
 	cfg, err := o.start()
 	if defined(predicted, predictedErr) != defined(cfg, err) || predicted.AdvertiseAddr != cfg.AdvertiseAddr {
 		o.broken("agent -check predicts the start", predictedErr, err)
 	}
+
+	if err != nil && len(o.mistakes) > 0 && !slices.Equal(o.Texts, o.ranWith) {
+		if _, err := o.start(); err == nil {
+			o.broken("former files never run with new flags")
+		}
+		return
+	}
+	o.ranWith = o.Texts
 
 	serviceOnly := !slices.ContainsFunc(slices.Collect(maps.Values(o.mistakes)), func(b bad) bool { return !b.serviceOnly })
 	if serviceOnly && (err != nil || cfg.NodeMeta["rack"] != o.rack) {
@@ -184,15 +216,41 @@ func (o *operator) restart() Config {
 	if !cfg.ACL.Mode().DefaultDeny {
 		o.broken("a mistake opens nothing")
 	}
+	if !cfg.Server {
+		o.broken("an enrolled host keeps its role")
+	}
 	o.checkServices(cfg)
-	return cfg
+	if !cfg.HasFormerSettings() {
+		o.checkUnaffected(cfg)
+	}
+}
+
+// checkUnaffected checks the services whose own files are right, and that have lost no check.
+func (o *operator) checkUnaffected(cfg Config) {
+	for name, checks := range o.services {
+		isWrong := func(file string) bool {
+			_, wrong := o.mistakes[file]
+			return wrong
+		}
+		if slices.ContainsFunc(o.filesOf(name), isWrong) || checks < o.had[name] {
+			continue
+		}
+
+		isAsMeant := func(s catalog.ServiceDefinition) bool { return s.Name == name && s.Port == o.ports[name] }
+		if !slices.ContainsFunc(cfg.Services, isAsMeant) {
+			o.broken("a wrong file holds back no other service", name)
+		}
+	}
 }
 
 func (o *operator) checkServices(cfg Config) {
-	counts := countChecks(cfg.Services, cfg.Checks)
+	loose := map[string]int{}
+	for _, c := range cfg.Checks {
+		loose[c.ServiceID]++
+	}
 	has := map[string]int{}
 	for _, s := range cfg.Services {
-		has[s.Name] = counts[s.Normalize().ID]
+		has[s.Name] = len(s.Normalize().Checks) + loose[s.Normalize().ID]
 	}
 
 	for name, n := range has {
@@ -218,8 +276,10 @@ func TestStartsAfterEditsAndMistakes(t *testing.T) {
 			o := &operator{
 				machine: newMachine(t, nil), Rand: rand.New(rand.NewPCG(seed, 0)),
 				meant:    texts{"acl.json": `{` + aclSettings + `, "retry_join": ["10.0.0.1"]}`, "site.json": `{"node_meta": {}, "ui": true}`},
-				mistakes: map[string]bad{}, services: map[string]int{}, had: map[string]int{},
+				mistakes: map[string]bad{}, services: map[string]int{}, had: map[string]int{}, ports: map[string]int{},
 			}
+			o.markEnrolled()
+			o.meant[EnrolmentFile] = `{"server": true, "rejoin_after_leave": true}`
 			o.define("first")
 			onDisk := o.write(nil)
 			o.restart()

@@ -1,91 +1,229 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"muster/catalog"
-	"muster/catalog/local"
 	"muster/catalog/pkg/decode"
 )
 
 // This file chooses the services and checks of a start at which a file is wrong.
 
-// withOtherFiles returns the configuration in which only the wrong files go back to their accepted versions. That is
-// safe only if no check and no service can have been lost with them.
-func (s *start) withOtherFiles() (Config, bool) {
-	wrong := s.wrongFiles()
-	if len(s.saved.Deleted) > 0 || slices.ContainsFunc(wrong, mayCheckOthers) {
-		return Config{}, false
-	}
-
-	var list []configFile
-	for _, f := range s.files.list {
-		was, had := s.definitions.of(f)
-		_, hadSettings := s.settings.of(f)
-		switch {
-		case !isAmong(f, wrong):
-			list = append(list, f)
-		case hadSettings || !was.isKnown():
-			return Config{}, false
-		case had:
-			list = append(list, configFile{path: f.path, text: []byte(was.Text)})
-		}
-	}
-
-	cfg, err := s.loadAndVet(s.files.with(list))
-	before, known := s.acceptedDefinitions()
-	if err != nil || !known {
-		return Config{}, false
-	}
-
-	has := countChecks(cfg.Services, cfg.Checks)
-	deleted := s.deleted(before)
-	for id, had := range countChecks(before.services, before.checks) {
-		n, defined := has[id]
-		if !deleted[id] && (!defined || n < had) {
-			return Config{}, false
-		}
-	}
-	return cfg, true
-}
-
-// useAcceptedDefinitions gives a configuration of settings the last accepted services and checks. record is what the
-// agent saves when it runs. It returns false if those are not known.
-func (s *start) useAcceptedDefinitions(cfg *Config, record accepted) bool {
-	d, known := s.acceptedDefinitions()
+// useDefinitions gives a configuration the services and checks of the right files, and the accepted versions of those
+// that a wrong file affects. With keepAll, it takes only accepted versions. record has the settings that the agent saves
+// when it runs. It returns false if the accepted versions are not known.
+func (s *start) useDefinitions(cfg *Config, record accepted, keepAll bool) bool {
+	former, known := s.filesOf(s.saved.Definitions)
 	if !known {
 		return false
 	}
 
-	deleted := s.deleted(d)
-	record.Deleted = sortedKeys(deleted)
-	d.drop(deleted, nil)
+	before := unitsIn(former...)
+	for _, id := range s.saved.Deleted {
+		delete(before, unitID{Service: id})
+	}
+	now := unitsIn(s.files.list...)
+	held := affectedBy(s.wrongFiles(), former, before, now)
 
-	// Settings that turn scripts off apply. A service must not run without its check then.
-	if !cfg.EnableScriptChecks && !cfg.EnableLocalScriptChecks {
-		d.dropRefused(d.scripts())
+	var right []configFile
+	if !keepAll {
+		right = s.filesExcept(s.wrongFiles())
+	}
+	fresh := unitsIn(right...)
+	kept := units{}
+	keep := func(id unitID) {
+		delete(fresh, id)
+		u, had := before[id]
+		deleted := u.service != nil && now[id].service == nil && !held[id].hidden
+		if had && !deleted {
+			kept[id] = u
+		}
 	}
 
-	// An accepted check may have lost a service that came over HTTP.
+	for id := range held {
+		keep(id)
+	}
+	if keepAll {
+		for id := range before {
+			keep(id)
+		}
+	}
+
+	// The mixture may not run, as when a check has lost its service, or scripts are off now. A present version then gives
+	// way to the accepted one, and an accepted one is left out.
 	for {
-		cfg.Services = d.services
-		cfg.Checks = d.checks
-		err := cfg.vetDefinitions()
-		if err == nil {
+		all := maps.Clone(fresh)
+		maps.Copy(all, kept)
+		refused := all.putInto(cfg)
+		if len(refused) == 0 {
 			break
 		}
-		if !d.dropRefused(local.Refused(err)) {
-			return false
+
+		i := slices.IndexFunc(refused, fresh.has)
+		switch {
+		case i >= 0:
+			keep(refused[i])
+		case refused[0].NodeCheck != "": // it counts for all services
+			clear(fresh)
+			maps.DeleteFunc(kept, func(id unitID, _ unit) bool { return id == refused[0] || id.Service != "" })
+		default:
+			delete(kept, refused[0])
 		}
 	}
 
-	o := cfg.Origin
-	o.services = d.serviceFiles
-	o.checks = d.checkFiles
-	o.record = &record
-	o.Files = s.inUse(record)
+	cfg.Origin.Substitutes = substitutes(now, fresh, kept)
+	s.recordDefinitions(&record, right, fresh, kept)
+	cfg.Origin.record = &record
+	cfg.Origin.Files = s.inUse(record)
 	return true
+}
+
+// substitutes tells the operator which services do not run as the files define them.
+func substitutes(now, fresh, kept units) []string {
+	lines := []string{"the agent uses the last accepted services and checks in place of the wrong ones"}
+	for _, id := range now.sortedIDs() {
+		if s := now[id].service; s != nil && id.Service != "" && !fresh.has(id) {
+			fate := "is left out"
+			if kept.has(id) {
+				fate = "stays as last accepted"
+			}
+			lines = append(lines, fmt.Sprintf("%s: service %q %s until the mistakes are corrected", s.at, id.Service, fate))
+		}
+	}
+	return lines
+}
+
+// affected holds the units that stay as last accepted. A new one among them waits.
+type affected map[unitID]struct {
+	// hidden is set if the service may still be meant when no file seems to define it. Otherwise it is deleted then.
+	hidden bool
+}
+
+func (a affected) add(id unitID, hidden bool) {
+	effect := a[id]
+	effect.hidden = effect.hidden || hidden
+	a[id] = effect
+}
+
+// affectedBy returns the units that wrong files have defined or checked, or have begun to name.
+func affectedBy(wrongFiles, former []configFile, before, now units) affected {
+	a := affected{}
+	hasNewChecks := false
+	for _, wrong := range wrongFiles {
+		gained := namesIn(wrong.text)
+		versions := []configFile{wrong}
+		for _, was := range former {
+			if !hides(wrong, absolute(was.path)) {
+				continue
+			}
+
+			versions = append(versions, configFile{path: was.path, text: was.text})
+			for name, isOwn := range namesIn(was.text) {
+				if gained[name] == isOwn {
+					delete(gained, name)
+				}
+			}
+		}
+
+		for id, u := range unitsIn(versions...) {
+			a.add(id, u.service != nil)
+		}
+		for _, id := range slices.Concat(before.sortedIDs(), now.sortedIDs()) {
+			if isOwn, named := gained[decode.Fold(cmp.Or(id.Service, id.NodeCheck))]; named {
+				a.add(id, isOwn)
+			}
+		}
+
+		isNew := len(versions) == 1
+		if showsLooseChecks(wrong.text) && (isNew || len(gained) > 0) {
+			hasNewChecks = true
+		}
+	}
+
+	a.addRenamed(before, now)
+	if hasNewChecks {
+		a.addUnchecked(before, now)
+	}
+	return a
+}
+
+// addUnchecked adds the units that have lost a check, and the new services without one. A new check in a wrong file may
+// be for any of them, because its service_id may be cut off or mistyped.
+func (a affected) addUnchecked(before, now units) {
+	for id, was := range before {
+		if len(now[id].allChecks()) < len(was.allChecks()) {
+			a.add(id, false)
+		}
+	}
+	for id, u := range now {
+		if !before.has(id) && len(u.allChecks()) == 0 {
+			a.add(id, false)
+		}
+	}
+}
+
+// addRenamed adds both IDs of a service that has got another one, while its check still has the former. That check
+// may be in a wrong file.
+func (a affected) addRenamed(before, now units) {
+	for _, id := range slices.AppendSeq(now.sortedIDs(), maps.Keys(a)) {
+		if id.Service == "" || now[id].service != nil || a[id].hidden {
+			continue
+		}
+
+		name := id.Service
+		if was := before[id].service; was != nil {
+			name = was.def.Name
+		}
+		for newID, other := range now {
+			if other.service != nil && other.service.def.Name == name && !before.has(newID) {
+				a.add(newID, false)
+				a.add(id, true)
+			}
+		}
+	}
+}
+
+// hides reports whether a wrong file keeps anybody from knowing what a path holds. It may be a directory.
+func hides(wrong configFile, path string) bool {
+	return strings.HasPrefix(path+"/", absolute(wrong.path)+"/")
+}
+
+// recordDefinitions writes into a record which units run: fresh ones from the right files, and kept ones as accepted.
+func (s *start) recordDefinitions(record *accepted, right []configFile, fresh, kept units) {
+	record.Definitions = nil
+	absent := map[string]bool{}
+
+	add := func(version acceptedFile, running units, evenIfUnused bool) {
+		files, _ := s.filesOf([]acceptedFile{version}) // its text is known, or has just been read
+		inFile := unitsIn(configFile{path: version.Path, text: files[0].text})
+
+		version.Unused = slices.DeleteFunc(inFile.sortedIDs(), func(id unitID) bool {
+			return running.has(id) && !slices.Contains(version.Unused, id)
+		})
+		if len(version.Unused) == len(inFile) && !evenIfUnused {
+			return
+		}
+
+		record.Definitions = append(record.Definitions, version)
+		for _, id := range version.Unused {
+			if id.Service != "" && !fresh.has(id) && !kept.has(id) {
+				absent[id.Service] = true
+			}
+		}
+	}
+
+	// Each present file keeps a version, so that a later start knows what it has held.
+	for _, version := range s.saved.Definitions {
+		f, exists := s.now[version.Path]
+		add(version, kept, exists && !isAmong(f, right))
+	}
+	for _, version := range acceptedOf(s.files.with(right), false).Definitions {
+		add(version, fresh, true)
+	}
+	record.Deleted = sortedKeys(absent)
 }
 
 // inUse returns the versions in a record as one reading, so that the files which differ from it show as changed.
@@ -106,167 +244,4 @@ func (s *start) inUse(record accepted) *Files {
 		}
 	}
 	return s.files.with(list)
-}
-
-// definitions are the services and checks of some files.
-type definitions struct {
-	services []catalog.ServiceDefinition
-	checks   []catalog.CheckDefinition
-	// The files that define them, by ID.
-	serviceFiles, checkFiles claims
-}
-
-// definitionsIn reads the services and checks of files, and ignores all mistakes.
-func definitionsIn(files *Files) definitions {
-	d := definitions{serviceFiles: claims{}, checkFiles: claims{}}
-	isNew := func(in claims, id string, s *source) bool {
-		_, repeats := in[id]
-		if !repeats {
-			in[id] = decode.Problem{File: s.pos.File()}
-		}
-		return !repeats
-	}
-
-	for _, s := range builderOf(LoadOptions{}, files).sources {
-		for _, p := range s.services() {
-			if isNew(d.serviceFiles, p.def.Normalize().ID, s) {
-				d.services = append(d.services, p.def)
-			}
-		}
-		for _, p := range s.checks() {
-			if isNew(d.checkFiles, p.def.Normalize().ID, s) {
-				d.checks = append(d.checks, p.def)
-			}
-		}
-	}
-	return d
-}
-
-func (s *start) acceptedDefinitions() (d definitions, known bool) {
-	files, known := s.filesOf(s.saved.Definitions)
-	return definitionsIn(s.files.with(files)), known
-}
-
-// deleted returns the IDs of the accepted services that the operator has deleted.
-//
-// A service is not deleted while its own file is wrong. It has only moved if a wrong file has gained its name. And it is
-// in the middle of a change of its ID if a check still has the old one.
-func (s *start) deleted(before definitions) map[string]bool {
-	wrong := s.wrongFiles()
-	now := definitionsIn(s.files)
-
-	gained := map[string]bool{}
-	for _, f := range wrong {
-		was, _ := s.definitions.of(f)
-		had := namesIn([]byte(was.Text))
-		for _, name := range namesIn(f.text) {
-			gained[name] = gained[name] || !slices.Contains(had, name)
-		}
-	}
-
-	hasCheck := map[string]bool{}
-	for _, def := range now.checks {
-		hasCheck[def.ServiceID] = true
-	}
-	hasNewID := map[string]bool{}
-	for _, def := range now.services {
-		_, isOld := before.serviceFiles[def.Normalize().ID]
-		hasNewID[def.Name] = hasNewID[def.Name] || !isOld
-	}
-
-	deleted := map[string]bool{}
-	for _, def := range before.services {
-		id := def.Normalize().ID
-		file := absolute(before.serviceFiles[id].File)
-		_, defined := now.serviceFiles[id]
-		hidden := slices.ContainsFunc(wrong, func(f configFile) bool { return hides(f, file) })
-
-		switch {
-		case slices.Contains(s.saved.Deleted, id): // a new service with its ID is not the accepted one
-			deleted[id] = true
-		case defined:
-		case hidden, gained[decode.Fold(id)], gained[decode.Fold(def.Name)]:
-		case hasCheck[id] && hasNewID[def.Name]:
-		default:
-			deleted[id] = true
-		}
-	}
-	return deleted
-}
-
-// hides reports whether a wrong file keeps anybody from knowing what a path defines. It may be a directory.
-func hides(wrong configFile, path string) bool {
-	return strings.HasPrefix(path+"/", absolute(wrong.path)+"/")
-}
-
-// drop removes some services with their checks, and some other checks.
-func (d *definitions) drop(services, checks map[string]bool) {
-	d.services = slices.DeleteFunc(d.services, func(def catalog.ServiceDefinition) bool {
-		return services[def.Normalize().ID]
-	})
-	d.checks = slices.DeleteFunc(d.checks, func(def catalog.CheckDefinition) bool {
-		return checks[def.Normalize().ID] || services[def.ServiceID]
-	})
-}
-
-// scripts lists the definitions that run a program.
-func (d *definitions) scripts() []*local.DefinitionError {
-	isScript := func(c catalog.CheckDefinition) bool { return c.Kind() == catalog.KindScript }
-
-	var found []*local.DefinitionError
-	for _, def := range d.services {
-		if def = def.Normalize(); slices.ContainsFunc(def.Checks, isScript) {
-			found = append(found, &local.DefinitionError{ServiceID: def.ID})
-		}
-	}
-	for _, def := range d.checks {
-		if isScript(def) {
-			found = append(found, &local.DefinitionError{CheckID: def.Normalize().ID})
-		}
-	}
-	return found
-}
-
-// dropRefused removes refused definitions, and the services that would lack a check. It reports whether there were any.
-func (d *definitions) dropRefused(refused []*local.DefinitionError) bool {
-	services := map[string]bool{}
-	checks := map[string]bool{}
-	for _, r := range refused {
-		if r.CheckID == "" {
-			services[r.ServiceID] = true
-		} else {
-			checks[r.CheckID] = true
-		}
-	}
-
-	for _, def := range d.checks {
-		switch {
-		case !checks[def.Normalize().ID]:
-		case def.ServiceID != "":
-			services[def.ServiceID] = true
-		default: // a check of the node counts for all its services
-			for id := range d.serviceFiles {
-				services[id] = true
-			}
-		}
-	}
-
-	before := len(d.services) + len(d.checks)
-	d.drop(services, checks)
-	return len(d.services)+len(d.checks) < before
-}
-
-// countChecks says for each service how many checks decide about it.
-func countChecks(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) map[string]int {
-	loose := map[string]int{}
-	for _, def := range checks {
-		loose[def.ServiceID]++
-	}
-
-	counts := make(map[string]int, len(services))
-	for _, def := range services {
-		def = def.Normalize()
-		counts[def.ID] = len(def.Checks) + loose[def.ID] + loose[""]
-	}
-	return counts
 }

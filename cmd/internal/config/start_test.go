@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -135,8 +136,23 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"half a file", nil, texts{"api.json": `{"ser`}, asBefore},
 		{"an unreadable file", nil, texts{"api.json": dangling}, asBefore},
 		{"other files apply", nil, texts{"api.json": `{"service": {"name": "api" "port": 2}}`, "db.json": db}, asBefore + " db:5"},
-		{"but not beside a file that was cut off", nil, texts{"api.json": api[:30], "db.json": db}, asBefore},
+		{"also beside a file that was cut off", nil, texts{"api.json": api[:30], "db.json": db}, asBefore + " db:5"},
+		{"also beside an emptied one", nil, texts{"api.json": "", "db.json": db}, asBefore + " db:5"},
+		{
+			"a wrong check holds back only its own service",
+			texts{"all.json": `{"services": [{"name": "db", "port": 5}, {"name": "web", "port": 5}]}`, "sql.json": dbCheck},
+			texts{"all.json": `{"services": [{"name": "db", "port": 6}, {"name": "web", "port": 6}, {"name": "x"}]}`, "sql.json": dbCheck[:60]},
+			"[sql] " + asBefore + " db:5 web:6 x:0",
+		},
+		{
+			"a check of the node moves into a wrong file", texts{"n.json": `{"check": {"name": "a disk", "ttl": "1m"}}`},
+			texts{"n.json": removed, "m.json": `{"check": {"na`}, "[a disk] " + asBefore,
+		},
 		{"a service gets an ID, and its check is forgotten", texts{"db.json": db, "sql.json": dbCheck}, texts{"db.json": `{"service": {"name": "db", "id": "db-1"}}`}, "[sql] " + asBefore + " db:5"},
+		{
+			"also if that check is unreadable", texts{"db.json": db, "sql.json": dbCheck},
+			texts{"db.json": `{"service": {"name": "db", "id": "db-1"}}`, "sql.json": dangling}, "[sql] " + asBefore + " db:5",
+		},
 		{"also in a new file with settings", texts{"db.json": db}, texts{"s.json": `{"ui": true, ` + strings.Replace(dbCheck[1:], `"db"`, `"bd"`, 1)}, asBefore + " db:5"},
 		{"a deleted service does not return for a new wrong file", texts{"db.json": db}, texts{"db.json": removed, "jobs.json": `{"service": {"name": "jobs"`}, asBefore},
 		{"a removed file stays removed", texts{"db.json": db}, texts{"api.json": api[:30], "db.json": removed}, asBefore},
@@ -203,7 +219,7 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"a new file that is unreadable", nil, texts{"b.json": dangling}, failsOnce},
 		{"a new file without keys", nil, texts{"b.json": `{`}, failsOnce},
 		{"a deleted service stays deleted beside wrong settings", texts{"db.json": db}, texts{"db.json": removed, "b.json": `{`}, failsOnce},
-		{"new settings hide in a service file", nil, texts{"api.json": `{"service": {"name": "api", "acl": {"enabled": true}}`}, asBefore},
+		{"new settings hide in a service file", nil, texts{"api.json": `{"service": {"name": "api", "acl": {"enabled": true}}`}, failsOnce},
 		{
 			"settings in use move there", texts{"acl.json": `{"acl": {"enabled": true}}`},
 			texts{"acl.json": removed, "api.json": `{"service": {"name": "api", "acl": {"enabled": true}}}`}, failsOnce,
@@ -220,7 +236,7 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"only a byte order mark is left", texts{"acl.json": `{"acl": {"enabled": true}}`}, texts{"acl.json": "\ufeff"}, failsOnce},
 		{
 			"another instance replaces a deleted one", texts{"db.json": db},
-			texts{"db.json": `{"service": {"name": "db", "id": "green"}}`, "api.json": api[:30]}, asBefore,
+			texts{"db.json": `{"service": {"name": "db", "id": "green"}}`, "api.json": api[:30]}, asBefore + " green:0",
 		},
 		{"strictness is asked for", nil, texts{"a.json": `{"strict_service_files": true}`, "db.json": db[:20]}, "fails, then no start"},
 		{"the file that asked for it is emptied", texts{"a.json": `{"strict_service_files": true}`}, texts{"a.json": ""}, "fails, then no start"},
@@ -250,8 +266,74 @@ func TestADeletedServiceDoesNotStandInForANewOne(t *testing.T) {
 	m.mustStart(texts{"web.json": removed, "up.json": `{"check": {"nam": "up"}}`})
 
 	cfg := m.mustStart(texts{"web.json": `{"service": {"name": "web", "port": 81, "check": {"ttl": "1m"}}}`})
-	if got := defined(cfg, nil); got != "" {
+	if got := defined(cfg, nil); got != "[service:web] web:81" {
 		t.Errorf("the agent has %s", got)
+	}
+}
+
+func TestFallbackNeedsUnchangedFlags(t *testing.T) {
+	t.Parallel()
+	const stops, fallsBack = "fails, then no start", "fails, then api:1"
+	hcl := LoadOptions{Texts: []string{`ports { http = -1 }`}}
+
+	for _, c := range []struct {
+		name   string
+		before *LoadOptions // nil for 0.3.0, which saved no hash
+		now    LoadOptions
+		wrong  string
+		want   string
+	}{
+		{"the same flags", &hcl, hcl, "{", fallsBack},
+		{"-hcl is gone", &hcl, LoadOptions{}, "{", stops},
+		{"a new flag", &LoadOptions{}, LoadOptions{Flags: map[string]any{"ui": true}}, "{", stops},
+		{"a new path", &LoadOptions{}, LoadOptions{Paths: []string{"/more"}}, "{", stops},
+		{"-hcl moves into a wrong service file", &hcl, LoadOptions{}, `{"service": {"name": "x"} "ports": {"http": -1}}`, stops},
+		{"a wrong service file needs no fallback", &hcl, LoadOptions{}, `{"service": {"name": "x"}`, "api:1"},
+		{"the packaged unit after 0.3.0", nil, packagedFlags(), "{", fallsBack},
+		{"other flags after 0.3.0", nil, hcl, "{", stops},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMachine(t, texts{"api.json": `{"service": {"name": "api", "port": 1}}`})
+			record := acceptedOf(ReadFiles(m.Paths), false)
+			if c.before != nil {
+				record.Flags = c.before.flagsHash()
+			}
+			if err := record.save(m.dataDir); err != nil {
+				t.Fatal(err)
+			}
+
+			m.put(texts{"b.json": c.wrong})
+			now := m.LoadOptions
+			now.Paths = c.now.Paths
+			now.Texts = c.now.Texts
+			maps.Copy(now.Flags, c.now.Flags)
+			now.Flags["data_dir"] = m.dataDir
+
+			got := defined(Start(now.Load, ReadFiles(m.Paths)))
+			if got == "no start" {
+				got = "fails, then " + defined(Resume(now.Load, ReadFiles(m.Paths)))
+			}
+			if got != c.want {
+				t.Errorf("%s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestNewSettingsWithoutTheirCertificateAreWrong(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil)
+	https := fmt.Sprintf(`{"ports": {"https": 8501}, "tls": {"https": {"cert_file": %q, "key_file": %[1]q}}}`, m.dir+"/no.pem")
+
+	m.put(texts{"a.json": https})
+	if got, _ := m.restart(); got != "fails, then no start" {
+		t.Errorf("a first start: %q", got)
+	}
+
+	m.mustStart(texts{"a.json": removed})
+	m.put(texts{"a.json": https})
+	if got, cfg := m.restart(); !cfg.HasFormerSettings() {
+		t.Errorf("a later start does not fall back: %q", got)
 	}
 }
 
@@ -425,7 +507,7 @@ func TestAcceptedFilesOfTheLastRelease(t *testing.T) {
 	}{
 		{"a wrong service file", texts{"api.json": `{"service": {`}, "api:1"},
 		{"beside changed settings", texts{"api.json": `{"service": {`, "acl.json": settings + " "}, "api:1"},
-		{"new settings that are wrong", texts{"b.json": `{"ui": 1}`}, "fails, then api:1"},
+		{"new settings that are wrong, under unknown flags", texts{"b.json": `{"ui": 1}`}, "fails, then no start"},
 		{"emptied settings, whose text is lost", texts{"acl.json": ""}, "fails, then no start"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -53,6 +53,15 @@ func (c *Config) ListenerCerts() certs.Listeners {
 	return certs.Listeners{c.RPCCerts(), https, dns}
 }
 
+// StartCerts returns those of [Config.ListenerCerts] that the agent needs to start.
+func (c *Config) StartCerts() certs.Listeners {
+	needed := *c
+	if c.ClosedHTTPS != nil {
+		needed.Ports.HTTPS = -1
+	}
+	return needed.ListenerCerts()
+}
+
 // CheckDomain returns an error if a client would stop trusting its servers after a reload from old to next.
 func CheckDomain(old, next *Config) error {
 	if next.Server || !next.TLS.RPC.VerifyServerHostname || catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
@@ -214,6 +223,13 @@ func (b *builder) invalidTLS() bool {
 // checkTLSFiles checks that the files can be opened. The code that loads them validates their content.
 func (b *builder) checkTLSFiles() {
 	for _, d := range b.tlsEndpoints {
+		if b.forStart && d.Config == &b.cfg.TLS.HTTPS {
+			if _, err := certs.New(b.cfg.HTTPSCerts()); err != nil {
+				b.cfg.ClosedHTTPS = new(b.problemAt(d.keyOf["cert_file"], "HTTPS cannot open: %s", oneLine(err)))
+			}
+			continue
+		}
+
 		for _, f := range []struct{ setting, path string }{
 			{"ca_file", d.CAFile}, {"ca_path", d.CAPath}, {"cert_file", d.CertFile}, {"key_file", d.KeyFile},
 		} {
@@ -225,6 +241,7 @@ func (b *builder) checkTLSFiles() {
 				_ = file.Close() // read-only
 				continue
 			}
+			b.missingCerts = append(b.missingCerts, f.path)
 			b.problemOnce(d.keyOf[f.setting], "%q cannot be read: %s%s", f.path, withoutPath(err), b.enrolAdvice(f.path, err))
 		}
 	}

@@ -69,8 +69,13 @@ func (s *commandSet) readyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "ready",
 		Usage: "exit with 0 if the agent is ready, with 1 if not: for health checks",
-		Flags: console.AgentFlags(),
+		Flags: console.AgentFlags(
+			console.SwitchFlag("current-settings", "also fail while the agent runs with its former settings, or with HTTPS closed"),
+		),
 		Action: s.ControlAction(func(c *cli.Context, agent *client.Client) error {
+			if c.Bool("current-settings") {
+				return agent.ReadyWithCurrentSettings(c.Context)
+			}
 			return agent.Ready(c.Context)
 		}),
 	}

@@ -40,7 +40,7 @@ const (
 	keyFile     = "tls/agent-key.pem"
 	keyringFile = "gossip/keyring.json"
 	// doneFile holds the ID of the invitation, or nothing on the first server. It is written last.
-	doneFile = "tls/invitation"
+	doneFile = config.EnrolledMark
 )
 
 // settings is the content of console.SettingsFile.
@@ -230,7 +230,20 @@ func (h *host) done() (invitation string, is bool) {
 // hasState reports whether an agent of some cluster has used the data directory.
 func (h *host) hasState() bool { return h.data.has("raft") || h.data.has("view") }
 
+// hasLostSettings reports whether the host is enrolled, and somebody has deleted console.SettingsFile.
+func (h *host) hasLostSettings() bool {
+	return h.data.has(doneFile) && !h.conf.has(console.SettingsFile)
+}
+
+func (h *host) errLostSettings() error {
+	return fmt.Errorf("this host is enrolled, but %s is missing, and nothing was changed. Restore it from its copy in %s, as enrolment.md shows",
+		filepath.Join(h.conf.Name(), console.SettingsFile), filepath.Join(h.data.Name(), config.EnrolmentCopy))
+}
+
 func (h *host) errHasState() error {
+	if h.hasLostSettings() {
+		return h.errLostSettings()
+	}
 	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. To start anew, stop the agent and empty that directory", h.data.Name())
 }
 
@@ -305,11 +318,21 @@ func (h *host) writeSettings(s settings) error {
 	if err != nil {
 		return err
 	}
+	text = append(text, '\n')
+
+	saved, err := config.EncodeEnrolmentCopy(filepath.Join(h.conf.Name(), console.SettingsFile), text)
+	if err != nil {
+		return err
+	}
+	if err := h.data.write(config.EnrolmentCopy, saved, 0o600); err != nil {
+		return err
+	}
+
 	forAgent, mode := *h.conf, fs.FileMode(0o600)
 	if h.data.owner != caller { // the agent reads it through its group
 		forAgent.owner, mode = owner{caller.uid, h.data.owner.gid}, 0o640
 	}
-	return forAgent.write(console.SettingsFile, append(text, '\n'), mode)
+	return forAgent.write(console.SettingsFile, text, mode)
 }
 
 func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settings {

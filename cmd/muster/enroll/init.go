@@ -76,6 +76,8 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 		return h.errHasState()
 	case done && invitation == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
+	case h.hasLostSettings() && h.hasState():
+		return h.errLostSettings()
 	case !done && c.Bool("in-place"):
 		from, err := s.runningCluster(c, h)
 		if err != nil {

@@ -88,6 +88,8 @@ func (s *commandSet) takeStep(c *cli.Context, h *host) error {
 	switch _, done := h.done(); {
 	case n != int(enroll.Sends) && n != lastStep:
 		return console.Usagef(c, "-step is 2 or 3. Step 1 is `%s enroll` with an invitation", s.Name)
+	case h.hasLostSettings():
+		return h.errLostSettings()
 	case !done || n > at+1:
 		return fmt.Errorf("this host has not taken step %d", n-1)
 	case h.earlierErr != nil:

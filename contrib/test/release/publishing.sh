@@ -64,7 +64,7 @@ inspect() { "${in_netns[@]}" skopeo "${@:2}" inspect --tls-verify=false --creds 
 check 'the platforms' 'linux/amd64 linux/arm64' "$(inspect '' | jq -r '[.manifests[].platform | "\(.os)/\(.architecture)"] | join(" ")')"
 for arch in amd64 arm64; do
   config=$(inspect --config --override-arch $arch)
-  check "$arch: the health check" 'CMD muster ready' "$(jq -r '.config.Healthcheck.Test | join(" ")' <<<"$config")"
+  check "$arch: the health check" 'CMD muster ready -current-settings' "$(jq -r '.config.Healthcheck.Test | join(" ")' <<<"$config")"
   check "$arch: the source" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$(jq -r '.config.Labels["org.opencontainers.image.source"]' <<<"$config")"
 
   pulled=$(podman pull -q --creds $user:$password --arch $arch "$image")

@@ -31,6 +31,8 @@ type Deps struct {
 	Registrations Registrations
 	Sources       Sources // may be nil
 	Readiness     Readiness
+	// UnusedSettings says why the agent has started without some of its settings. It may be nil.
+	UnusedSettings func() error
 
 	Series         Series
 	MetricsHandler func(metrics.Health) http.Handler

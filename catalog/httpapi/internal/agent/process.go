@@ -50,7 +50,19 @@ func (h *handlers) live(*endpoint.Request) (endpoint.Response, error) {
 
 // ready returns 200 once the agent has a state to answer from, and 503 before that, as load balancers and Kubernetes
 // expect. An agent with a full disk stays ready and mentions it in the body.
-func (h *handlers) ready(*endpoint.Request) (endpoint.Response, error) {
+//
+// An agent on its former settings should get traffic, but must stop a rollout. So only ?current-settings fails for it.
+func (h *handlers) ready(r *endpoint.Request) (endpoint.Response, error) {
+	current, err := r.Flag("current-settings")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	if current && h.UnusedSettings != nil {
+		if err := h.UnusedSettings(); err != nil {
+			return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
+		}
+	}
+
 	if err := h.Readiness.NotReady(); err != nil {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
 	}

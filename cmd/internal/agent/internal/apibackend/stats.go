@@ -197,9 +197,9 @@ func (rp *Reporter) addCertificates(out stats.Values) {
 	}
 }
 
-// addCertificate adds nothing if store is nil.
+// addCertificate adds nothing for a listener without certificates.
 func addCertificate(out stats.Values, port stats.Port, store *certs.Store) {
-	if store == nil {
+	if !store.Loaded() {
 		return
 	}
 

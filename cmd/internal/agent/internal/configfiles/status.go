@@ -3,6 +3,8 @@ package configfiles
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -27,6 +29,7 @@ type Status struct {
 	mistakes atomic.Pointer[mistakes]
 	lastLook atomic.Pointer[look]
 	failed   *config.Files // see [config.Origin.Failed]; set before any reload
+	former   atomic.Bool   // see HasFormerSettings
 	saveMu   longlock.Mutex
 	unsaved  bool // the last save has failed
 }
@@ -48,6 +51,7 @@ func (s *Status) Started() {
 	if o := s.Config().Origin; o != nil && len(o.Mistakes) > 0 {
 		s.mistakes.Store(&mistakes{o.Mistakes, o.First})
 		s.failed = o.Failed
+		s.former.Store(o.FormerSettings)
 		for _, m := range o.Mistakes {
 			s.Logger.Error("the agent starts although a config file is wrong", "problem", m)
 		}
@@ -55,7 +59,27 @@ func (s *Status) Started() {
 			s.Logger.Warn("configuration", "warning", line)
 		}
 	}
+	if p := s.Config().ClosedHTTPS; p != nil {
+		s.Logger.Error("HTTPS stays closed until its certificate can be used", "problem", p.Error())
+	}
 	s.save()
+}
+
+// HasFormerSettings reports whether the agent has started with its last accepted settings, and still runs with some of
+// them. A reload of the corrected files may leave keys that need a restart, such as acl.enabled.
+func (s *Status) HasFormerSettings() bool { return s.former.Load() }
+
+// UnusedSettings says why the agent has started without some of its settings, or returns nil. It quotes no value.
+func (s *Status) UnusedSettings() error {
+	switch cfg := s.Config(); {
+	case cfg.HasFormerSettings():
+		return fmt.Errorf("the agent runs with its former settings because of a mistake: %s", config.PlaceOf(s.last().first))
+	case s.HasFormerSettings():
+		return fmt.Errorf("the agent runs with its former settings until a restart: %s", strings.Join(cfg.PendingRestart, ", "))
+	case cfg.ClosedHTTPS != nil:
+		return errors.New("HTTPS is closed, because its certificate cannot be used: see the agent's log")
+	}
+	return nil
 }
 
 // Reloaded takes the result of a reload.
@@ -63,6 +87,9 @@ func (s *Status) Reloaded(err error) {
 	if err == nil {
 		if !s.wouldFailAgain() {
 			s.mistakes.Store(nil)
+		}
+		if len(s.Config().PendingRestart) == 0 {
+			s.former.Store(false)
 		}
 		s.save()
 		return
@@ -110,6 +137,11 @@ func (s *Status) WrongFile() string { return s.last().first.File }
 func (s *Status) last() mistakes {
 	if m := s.mistakes.Load(); m != nil {
 		return *m
+	}
+	if p := s.Config().ClosedHTTPS; p != nil {
+		place := *p
+		place.Message = ""
+		return mistakes{[]string{p.Error()}, place}
 	}
 	return mistakes{}
 }
