@@ -116,10 +116,19 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 		addresses := map[string]string{
 			"configured": "192.0.2.1", "ttl": "192.0.2.2", "http": "192.0.2.3", "hold": "192.0.2.3", "heartbeat": "192.0.2.3", "alias": "192.0.2.3",
 		}
+		testwait.NoError(t, "the check of the node, which each session needs", func() error {
+			if _, checks := server.call("GET", "/v1/health/node/c1", ""); !strings.Contains(checks, "serfHealth") {
+				return fmt.Errorf("c1 has only %s", checks)
+			}
+			return nil
+		})
 		locks, loads := map[string]string{}, []*queryLoad{}
 		for name, address := range addresses {
 			c.everywhere("at first", name+".service.consul", address)
-			_, session := victim.call("PUT", "/v1/session/create", fmt.Sprintf(`{"Checks": [%q]}`, name))
+			status, session := victim.call("PUT", "/v1/session/create", fmt.Sprintf(`{"Checks": [%q]}`, name))
+			if status != http.StatusOK {
+				t.Fatalf("a session on the check %s gets %d: %s", name, status, session)
+			}
 			locks[name] = strings.Split(session, `"`)[3]
 			victim.want("PUT", "/v1/kv/lock/"+name+"?acquire="+locks[name], "", 200, "true")
 			loads = append(loads, newQueryLoad(t, name+".service.consul"))
