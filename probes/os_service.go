@@ -2,9 +2,11 @@ package probes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -19,16 +21,14 @@ const (
 
 	systemdName = "org.freedesktop.systemd1"
 	unitName    = "org.freedesktop.systemd1.Unit"
+	serviceName = "org.freedesktop.systemd1.Service"
 )
 
 // probeOSService returns a probe that asks systemd for the state of a unit. It uses the D-Bus socket and starts no
 // program.
 func probeOSService(socket string) probe {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		unit := def.OSService
-		if !strings.Contains(unit, ".") {
-			unit += ".service"
-		}
+		unit := withUnitType(def.OSService)
 		what := "unit " + unit
 		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		if err != nil {
@@ -48,8 +48,20 @@ func probeOSService(socket string) probe {
 	}
 }
 
-// unitState holds systemd's LoadState, ActiveState and SubState of a unit.
-type unitState struct{ load, active, sub string }
+// withUnitType adds ".service" to a name that does not end in a type of unit, such as "cron" or "php8.2-fpm".
+func withUnitType(name string) string {
+	switch filepath.Ext(name) {
+	case ".service", ".socket", ".target", ".device", ".mount", ".automount", ".swap", ".timer", ".path", ".slice", ".scope":
+		return name
+	}
+	return name + ".service"
+}
+
+// unitState is what systemd says about a unit.
+type unitState struct {
+	load, active, sub string // LoadState, ActiveState and SubState
+	restarts          uint32 // automatic ones since somebody started it; read only while a service is activating
+}
 
 func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
 	me := strconv.Itoa(os.Geteuid())
@@ -80,12 +92,34 @@ func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, e
 		}
 		*p.into = text
 	}
-	return s, nil
+
+	if s.active == "activating" && strings.HasSuffix(unit, ".service") {
+		s.restarts, err = queryRestarts(ctx, object)
+	}
+	return s, err
+}
+
+func queryRestarts(ctx context.Context, service dbus.BusObject) (restarts uint32, err error) {
+	err = service.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, serviceName, "NRestarts").Store(&restarts)
+	if refusal, ok := errors.AsType[dbus.Error](err); ok && refusal.Name == "org.freedesktop.DBus.Error.UnknownProperty" {
+		return 0, nil // systemd counts restarts since version 235
+	}
+	if err != nil {
+		return 0, fmt.Errorf("systemd: NRestarts: %w", err)
+	}
+	return restarts, nil
 }
 
 // status maps the state to a health status. A unit that is starting or reloading is a warning, because it may already
 // serve.
+//
+// systemd also says "activating" while it waits to restart a unit, and during that start. A unit that crashes at each
+// start is in no other state, so a warning would keep it in DNS forever.
 func (s unitState) status() catalog.Status {
+	if strings.HasPrefix(s.sub, "auto-restart") || s.restarts > 0 {
+		return catalog.Critical
+	}
+
 	switch s.active {
 	case "active":
 		return catalog.Passing
@@ -100,6 +134,9 @@ func (s unitState) status() catalog.Status {
 func (s unitState) String() string {
 	if s.load != "loaded" {
 		return s.active + " (" + s.load + ")"
+	}
+	if s.restarts > 0 {
+		return fmt.Sprintf("%s (%s), automatic restarts: %d", s.active, s.sub, s.restarts)
 	}
 	return s.active + " (" + s.sub + ")"
 }

@@ -3,6 +3,7 @@ package probes
 import (
 	"bufio"
 	"encoding/binary"
+	"encoding/hex"
 	"io"
 	"net"
 	"os"
@@ -79,7 +80,7 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 	case "LoadUnit":
 		for name := range units {
 			if m.Body[0] == name {
-				return reply(dbus.TypeMethodReply, dbus.ObjectPath("/unit/"+strings.ReplaceAll(name, ".", "_")))
+				return reply(dbus.TypeMethodReply, dbus.ObjectPath("/unit/"+hex.EncodeToString([]byte(name))))
 			}
 		}
 		e := reply(dbus.TypeError, "the manager is out of order")
@@ -87,8 +88,8 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 		return e
 	}
 	for name, s := range units {
-		if string(path) == "/unit/"+strings.ReplaceAll(name, ".", "_") {
-			value := map[any]any{"LoadState": s.load, "ActiveState": s.active, "SubState": s.sub}[m.Body[1]]
+		if string(path) == "/unit/"+hex.EncodeToString([]byte(name)) {
+			value := map[any]any{"LoadState": s.load, "ActiveState": s.active, "SubState": s.sub, "NRestarts": s.restarts}[m.Body[1]]
 			if s.active == "" {
 				value = uint32(7) // not a string
 			}
@@ -100,12 +101,18 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 
 func TestOSService(t *testing.T) {
 	good := serveBus(t, systemd(map[string]unitState{
-		"nginx.service": {"loaded", "active", "running"},
-		"b.service":     {"loaded", "activating", "start-pre"},
-		"c.socket":      {"loaded", "reloading", "reload"},
-		"d.service":     {"loaded", "failed", "failed"},
-		"e.service":     {"not-found", "inactive", "dead"},
-		"f.service":     {"loaded", "", ""},
+		"nginx.service": {"loaded", "active", "running", 0},
+		"b.service":     {"loaded", "activating", "start-pre", 0},
+		"c.socket":      {"loaded", "reloading", "reload", 0},
+		"d.service":     {"loaded", "failed", "failed", 0},
+		"e.service":     {"not-found", "inactive", "dead", 0},
+		"f.service":     {"loaded", "", "", 0},
+
+		"waits.service":      {"loaded", "activating", "auto-restart", 0},
+		"queued.service":     {"loaded", "activating", "auto-restart-queued", 0},
+		"again.service":      {"loaded", "activating", "start", 4},
+		"recovered.service":  {"loaded", "active", "running", 4},
+		"php8.2-fpm.service": {"loaded", "active", "running", 0},
 	}))
 	for _, c := range []struct {
 		name, bus, unit string
@@ -116,6 +123,11 @@ func TestOSService(t *testing.T) {
 		{"active", good, "nginx", longTimeout, catalog.Passing, "unit nginx.service: active (running)"},
 		{"with its suffix", good, "nginx.service", longTimeout, catalog.Passing, "active"},
 		{"on its way", good, "b", longTimeout, catalog.Warning, "activating (start-pre)"},
+		{"with a dot", good, "php8.2-fpm", longTimeout, catalog.Passing, "unit php8.2-fpm.service: active"},
+		{"waits for a restart", good, "waits", longTimeout, catalog.Critical, "activating (auto-restart)"},
+		{"its restart is queued", good, "queued", longTimeout, catalog.Critical, "activating (auto-restart-queued)"},
+		{"starts after a crash", good, "again", longTimeout, catalog.Critical, "activating (start), automatic restarts: 4"},
+		{"runs after a crash", good, "recovered", longTimeout, catalog.Passing, "active (running)"},
 		{"no service", good, "c.socket", longTimeout, catalog.Warning, "unit c.socket: reloading"},
 		{"failed", good, "d", longTimeout, catalog.Critical, "failed (failed)"},
 		{"unknown to systemd", good, "e", longTimeout, catalog.Critical, "inactive (not-found)"},
