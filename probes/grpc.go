@@ -21,23 +21,23 @@ import (
 func openGRPC(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	address, service, _ := strings.Cut(def.GRPC, "/")
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		var denied atomic.Pointer[deniedError]
-		conn, err := newGRPC(ctx, def, policy, address, &denied)
+		var ownErr atomic.Pointer[error]
+		conn, err := newGRPC(ctx, def, policy, address, &ownErr)
 		if err != nil {
 			return errorResult(ctx, "gRPC "+def.GRPC, err)
 		}
 		defer conn.Close()
 		res := probeGRPC(ctx, conn, def.GRPC, service)
-		if err := denied.Load(); err != nil && res.Status == catalog.Critical {
-			return errorResult(ctx, "gRPC "+def.GRPC, err)
+		if err := ownErr.Load(); err != nil && res.Status == catalog.Critical {
+			return errorResult(ctx, "gRPC "+def.GRPC, *err)
 		}
 		return res
 	}, func() {}
 }
 
 // newGRPC returns a client for one probe. It ignores proxy variables and service configs. gRPC flattens dial errors to
-// text, so an egress denial is also stored in denied.
-func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, denied *atomic.Pointer[deniedError]) (*grpc.ClientConn, error) {
+// text, so one that says nothing about the target is also stored in ownErr.
+func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, ownErr *atomic.Pointer[error]) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
 		cfg, err := tlsConfig(def)
@@ -50,8 +50,8 @@ func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy *egress, 
 		grpc.WithTransportCredentials(creds),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
 			conn, err := dial(ctx, def, policy, address, false)
-			if why, ok := errors.AsType[*deniedError](err); ok {
-				denied.Store(why)
+			if _, denied := errors.AsType[*deniedError](err); denied || isShortage(err) {
+				ownErr.Store(&err)
 			}
 			return conn, err
 		}),

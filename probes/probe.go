@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"syscall"
 	"time"
 	"unicode/utf8"
 
@@ -71,10 +70,8 @@ func stateless(p probe) opener {
 // than err. Egress denials and local shortages of files or memory are inconclusive: they say nothing about the target,
 // and must not fail every check at once.
 func errorResult(ctx context.Context, what string, err error) Result {
-	for _, own := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
-		if errors.Is(err, own) {
-			return Result{Output: fmt.Sprintf("%s: %v", what, err)}
-		}
+	if isShortage(err) {
+		return Result{Output: fmt.Sprintf("%s: %v", what, err)}
 	}
 	if why, ok := errors.AsType[*deniedError](err); ok {
 		return Result{Output: fmt.Sprintf("%s: %v", what, why)}
