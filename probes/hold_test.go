@@ -1,20 +1,25 @@
 package probes
 
 import (
+	"bytes"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
+	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/testwait"
 )
 
@@ -123,8 +128,8 @@ func TestHeldConnectionCloseWakes(t *testing.T) {
 				def := c.def(r.Addr().String())
 				def.ID, def.Interval, def.Hold = "c", time.Hour, true
 				run.Reconcile([]catalog.CheckDefinition{def}, nil)
-				testwait.Until(t, "a probe and a connection on hold", func() bool { return r.accepted() >= 2 })
-				if got := o.statuses(); got != "passing" {
+				testwait.Until(t, "a probe, a held connection and a knock", func() bool { return r.accepted() >= 3 })
+				if got := o.statuses(); got == "" || strings.Contains(got, "critical") {
 					t.Fatalf("reported %q", got)
 				}
 				r.crash(reset)
@@ -167,11 +172,84 @@ func TestHoldBacksOff(t *testing.T) {
 					t.Errorf("reported %v", s)
 				}
 			}
-			// Without backoff there would be about one held connection per probe.
-			if held := int(accepted.Load()) - len(got); held > len(got)/2 {
+			// Without backoff there would be about one held connection per probe. Each comes with a knock.
+			if held := (int(accepted.Load()) - len(got)) / 2; held > len(got)/2 {
 				t.Errorf("%d connections on hold beside %d probes", held, len(got))
 			}
 		})
+	}
+}
+
+func TestHoldLetsGoOfATargetThatItBlocks(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		workers  int           // each serves one connection at a time
+		startup  time.Duration // the port is open meanwhile, but nothing accepts
+		latency  time.Duration
+		held     int64
+		warnings int
+	}{
+		{name: "one worker", workers: 1, warnings: 1},
+		{name: "one worker that starts slowly", workers: 1, startup: 20 * time.Second, warnings: 1},
+		{name: "one worker far away", workers: 1, latency: 300 * time.Millisecond, warnings: 1},
+		{name: "many workers", workers: 8, held: 1},
+		{name: "many workers that start slowly", workers: 8, startup: 20 * time.Second, held: 1},
+		{name: "many workers far away", workers: 8, latency: 300 * time.Millisecond, held: 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				network := memnet.New(1)
+				network.SetFaults(memnet.Faults{Delay: c.latency})
+				agent := network.AddHost(netip.MustParseAddr("192.0.2.1")).Start()
+				defer agent.Kill()
+				target := network.AddHost(netip.MustParseAddr("192.0.2.2")).Start()
+				defer target.Kill()
+
+				l, err := target.Listen("tcp", "192.0.2.2:80")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer l.Close()
+				var busy atomic.Int64
+				for range c.workers {
+					time.AfterFunc(c.startup, func() { serveOneAtATime(l, &busy) })
+				}
+
+				var logged bytes.Buffer
+				run := newRunner(t, &recorder{}, nil, func(cfg *Config) {
+					cfg.Network = agent
+					cfg.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+				})
+				run.Reconcile([]catalog.CheckDefinition{{ID: "c", TCP: "192.0.2.2:80", Interval: time.Hour, Hold: true}}, nil)
+
+				for _, pause := range []time.Duration{time.Minute, 3 * holdRenewAfter} {
+					advance(pause)
+					if got := busy.Load(); got != c.held {
+						t.Errorf("after %v more: %d workers wait on a held connection, want %d", pause, got, c.held)
+					}
+				}
+
+				run.Close()
+				if got := strings.Count(logged.String(), "a held connection blocks the target"); got != c.warnings {
+					t.Errorf("%d warnings, want %d:\n%s", got, c.warnings, &logged)
+				}
+			})
+		})
+	}
+}
+
+// serveOneAtATime reads each connection to its end before it accepts the next.
+func serveOneAtATime(l net.Listener, busy *atomic.Int64) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+
+		busy.Add(1)
+		io.Copy(io.Discard, conn)
+		conn.Close()
+		busy.Add(-1)
 	}
 }
 
@@ -185,12 +263,12 @@ func TestHoldRespectsBudget(t *testing.T) {
 		defs = append(defs, catalog.CheckDefinition{ID: id, TCP: r.Addr().String(), Interval: time.Hour, Hold: true})
 	}
 	run.Reconcile(defs, nil)
-	testwait.Until(t, "three probes and one connection on hold", func() bool { return r.accepted() == 4 })
+	testwait.Until(t, "three probes, one held connection and its knock", func() bool { return r.accepted() == 5 })
 	run.Reconcile(nil, nil)
 	testwait.Until(t, "the budget to be released", func() bool { return run.held.remaining.Load() == 1 })
 	run.Close()
-	if n := r.accepted(); n != 4 {
-		t.Errorf("%d connections, want 4", n)
+	if n := r.accepted(); n != 5 {
+		t.Errorf("%d connections, want 5", n)
 	}
 }
 

@@ -365,6 +365,14 @@ func (c *tcpConn) CloseRead() error {
 	return nil
 }
 
+// CloseWrite is shutdown(SHUT_WR).
+func (c *tcpConn) CloseWrite() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.send(nil)
+	return nil
+}
+
 func (c *tcpConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
