@@ -1,10 +1,17 @@
 #!/usr/bin/env bash
-# Measures how fast a dead instance leaves the DNS answers of a whole cluster.
+# Measures how fast a failing instance leaves DNS, and what checks cost, beside Consul and the last release.
 #
-#   contrib/bench/drop.sh [-drops 200] [-kinds plain,interval,hold,pid] [-load 10000] [-flips 500] [-cost-for 1m] [-help for more]
+#   contrib/bench/drop.sh [-parts failures,cost,spread] [-trials 21] [-cost-for 30s] [-help for more]
 #
-# It runs three servers and two clients as local processes (Linux only, in 127.0.0.0/8). Twenty instances of one service,
-# each a process, are spread over the agents. The agents watch their listening sockets and probe them:
+# Each program runs three servers and two clients as local processes (Linux only, in 127.0.0.0/8). The first two parts are
+# the default, and take about eight minutes.
+#
+# failures: One of three instances answers with 503, recovers, is killed, and hangs. The tables show the time until another
+# agent's DNS changes, and the requests that a caller loses meanwhile. The checks run every second, and every 10 s.
+#
+# cost: A client runs 20 and 1,000 HTTP checks at both intervals. The table shows its CPU time.
+#
+# spread: Only this tree runs. Twenty instances of one service, each a process, have one of these -kinds of check:
 #
 #   plain     by HTTP every 10 s, with default settings
 #   interval  by TCP every 100 ms
@@ -13,23 +20,26 @@
 #
 # Instances are killed one at a time, -drops times for each kind: first without load, then while the agents together get -load
 # more queries per second for the service. Then -flips checks of another service each change their status every second,
-# for -flip-for. Throughout, every agent gets a query for the service every 2 ms. Finally two clients get 100 plain checks each,
-# one with disable_listener_watch, and their CPU time is compared for -cost-for.
+# for -flip-for. Throughout, every agent gets a query for the service every 2 ms. The table shows the time until no agent
+# returns the dead instance, both from its death and from its detection by the probe, and the time until a restarted instance
+# is back. It also has the agents' own metrics for this, and how many raft log entries the flips caused.
 #
-# With -consul PROGRAM, a cluster of Consul then gets the plain checks, and each instance is killed once.
+# The last line is JSON. The script exits with 1 if DNS did not change. In spread it also does if an answer was lost or a
+# dead instance reappeared, and with -strict if a target was missed. The times depend on the machine's load.
 #
-# It prints a table and one line of JSON. They show the time until no agent returns the dead instance, both from its death and from
-# its detection by the probe, and the time until a restarted instance is back. It also prints the agents' own metrics for this,
-# and how many raft log entries the flips caused.
-#
-# It exits with 1 if a drop did not happen, an answer was lost, or a dead instance reappeared. With -strict, a missed
-# target also fails. The times depend on the machine's load.
-#
-# MUSTER names a binary to measure instead of a build of this tree. After a failure, the last line says where data and logs are kept.
+# MUSTER and RELEASE name programs to measure instead of builds of this tree and of the last release. Consul is $CONSUL, or
+# comes from PATH or conda-forge. An empty RELEASE or CONSUL leaves that program out. After a failure, data and logs are kept.
 . "$(dirname "$0")/../test/lib.sh"
 keep_logs=yes
 setup ''
-build ./contrib/bench/drop
+
+if [ -z "$isolated" ]; then
+  build ./contrib/bench/drop
+  RELEASE=${RELEASE-$(program_of_release $last_release)} || skip 'the last release, because it cannot be built'
+  CONSUL=${CONSUL-$(conda_program consul)} || skip 'Consul, because it cannot be installed'
+  export RELEASE CONSUL
+fi
+isolate --net -- "$@" || true
 
 mkdir "$tmp/agents"
-supervise "$tmp/build/drop" -muster "$MUSTER" -dir "$tmp/agents" "$@"
+supervise "$tmp/build/drop" -muster "$MUSTER" -release "$RELEASE" -consul "$CONSUL" -dir "$tmp/agents" "$@"

@@ -10,8 +10,10 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,11 +23,14 @@ import (
 
 // endpoint is the process behind an instance. It answers HTTP requests.
 type endpoint struct {
-	address string // host:port
-	pidFile string
+	address string         // host:port
+	pidFile string         // empty for none
 	process *fleet.Process // nil while it is not running
 	since   time.Time      // when it last began to listen
 }
+
+// toggleErrors makes an endpoint answer with 503, or with 200 again.
+const toggleErrors = syscall.SIGUSR1
 
 // listen is the main function of an endpoint's process.
 func listen(address string) error {
@@ -33,8 +38,22 @@ func listen(address string) error {
 	if err != nil {
 		return err
 	}
+
+	var failing atomic.Bool
+	toggles := make(chan os.Signal, 1)
+	signal.Notify(toggles, toggleErrors)
+	go func() {
+		for range toggles {
+			failing.Store(!failing.Load())
+		}
+	}()
+
 	fmt.Println("ready")
-	return serve(l)
+	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if failing.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
 }
 
 // serve answers every HTTP request with 200, and keeps idle connections open.
@@ -62,6 +81,10 @@ func (e *endpoint) start() error {
 		return fmt.Errorf("endpoint %s does not listen: %w", e.address, err)
 	}
 	e.since = time.Now()
+	if e.pidFile == "" {
+		return nil
+	}
+
 	// Rename the file into place, so that an agent never reads a partial pid.
 	next := filepath.Join(filepath.Dir(e.pidFile), "next.pid")
 	if err := os.WriteFile(next, []byte(strconv.Itoa(e.process.PID())), 0o600); err != nil {

@@ -1,10 +1,9 @@
 //go:build linux
 
-// Command drop measures how fast a dead instance leaves the DNS answers of a whole cluster.
+// Command drop measures how fast a failing instance leaves DNS, and what checks cost.
 //
-// It runs three servers, two clients and twenty instances of one service as processes in 127.0.0.0/8. The checks are
-// spread over the agents. It kills one instance at a time, and queries every agent every two milliseconds until none
-// returns it. contrib/bench/drop.sh builds and runs it.
+// It runs clusters of three servers and two clients as processes in 127.0.0.0/8. contrib/bench/drop.sh builds and runs it,
+// and describes its parts.
 package main
 
 import (
@@ -15,16 +14,17 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	"muster/contrib/cluster/fleet"
 )
 
 type options struct {
 	muster, dir, net string
-	consul           string // path of a program to compare with
+	consul, release  string // paths of programs to compare with
+	parts            []string
+	trials           int
 	drops            int
 	kinds            []string
 	every            time.Duration
@@ -41,25 +41,29 @@ const servers, clients = 3, 2
 
 func main() {
 	var o options
-	kinds, at := "", ""
+	var parts, kinds, at string
 	flag.StringVar(&o.muster, "muster", "", "the binary to measure")
-	flag.StringVar(&o.consul, "consul", "", "a Consul program, to measure the kind plain with it too")
+	flag.StringVar(&o.consul, "consul", "", "a Consul program, to compare with")
+	flag.StringVar(&o.release, "release", "", "the program of the last release, to compare with")
+	flag.StringVar(&parts, "parts", "failures,cost", "what to measure: failures, cost, spread")
+	flag.IntVar(&o.trials, "trials", 21, "how often each failure is measured for each program and interval")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
-	flag.StringVar(&o.net, "net", "", "first three octets of all addresses, such as 127.0.7 (default: random)")
+	flag.StringVar(&o.net, "net", "", "first two octets of all addresses, such as 127.7 (default: random)")
 	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are killed, without and with load")
 	flag.StringVar(&kinds, "kinds", "plain,interval,hold,pid", "kinds of checks to measure")
 	flag.DurationVar(&o.every, "every", 2*time.Millisecond, "time between two queries to one agent")
 	flag.IntVar(&o.load, "load", 10000, "additional queries per second, spread over the agents; 0: not measured under load")
 	flag.IntVar(&o.flips, "flips", 500, "checks that change their status each second; 0: not measured beside flips")
 	flag.DurationVar(&o.flipFor, "flip-for", time.Minute, "how long the checks flip")
-	flag.DurationVar(&o.costFor, "cost-for", time.Minute, "for how long the CPU time of 100 watched checks is measured; 0: not measured")
+	flag.DurationVar(&o.costFor, "cost-for", 30*time.Second, "for how long the CPU time of checks at 10s is measured")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the random choices")
-	flag.BoolVar(&o.strict, "strict", false, "fail if a target is missed")
+	flag.BoolVar(&o.strict, "strict", false, "fail if a target of the part spread is missed")
 	flag.StringVar(&at, "endpoint", "", "only act as an endpoint on this address")
 	flag.Parse()
 	if at != "" {
 		fail(listen(at))
 	}
+	o.parts = strings.Split(parts, ",")
 	o.kinds = strings.Split(kinds, ",")
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -90,20 +94,33 @@ func run(ctx context.Context, o options, r *report) (err error) {
 			return fmt.Errorf("-kinds: %q is not one of plain, interval, hold, pid", k)
 		}
 	}
-	err = withCluster(ctx, o.muster, o, func(b *bench) error { return b.measure(ctx, o, r) })
-	if err == nil && o.consul != "" {
-		r.Consul, err = measureConsul(ctx, o)
+	for _, part := range o.parts {
+		if !slices.Contains([]string{"failures", "cost", "spread"}, part) {
+			return fmt.Errorf("-parts: %q is not one of failures, cost, spread", part)
+		}
 	}
-	return err
+	if o.trials < 1 || o.costFor <= 0 {
+		return errors.New("-trials and -cost-for must be above 0; -parts leaves a measurement out")
+	}
+	if o.net == "" {
+		o.net = fmt.Sprintf("127.%d", 1+rand.IntN(254)) // concurrent runs must not collide
+	}
+
+	if slices.Contains(o.parts, "failures") || slices.Contains(o.parts, "cost") {
+		if err := compare(ctx, o, r); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(o.parts, "spread") {
+		return spread(ctx, o, r)
+	}
+	return nil
 }
 
-// withCluster runs a cluster of a program for the time of a measurement.
-func withCluster(ctx context.Context, program string, o options, measure func(*bench) error) (err error) {
-	rng := rand.New(rand.NewPCG(o.seed, 0))
-	if o.net == "" {
-		o.net = fmt.Sprintf("127.%d.%d", 1+rng.IntN(254), rng.IntN(256)) // concurrent runs must not collide
-	}
-	c := fleet.New(fleet.Options{Muster: program, Dir: o.dir, Net: o.net, Servers: servers, Clients: clients})
+// spread measures how fast the death of an instance reaches all agents of this tree.
+func spread(ctx context.Context, o options, r *report) (err error) {
+	net := o.net + ".0"
+	c := newCluster(o.muster, o.dir, net)
 	defer func() {
 		if err = errors.Join(err, c.KillAll()); ctx.Err() != nil {
 			err = errors.New("interrupted")
@@ -111,14 +128,12 @@ func withCluster(ctx context.Context, program string, o options, measure func(*b
 			err = fmt.Errorf("%w (logs are in %s)", err, o.dir)
 		}
 	}()
-	for _, a := range c.Agents {
-		a.Settings["disable_update_check"] = true // Consul would ask its maker
-		a.Settings["retry_interval"] = "2s"       // Consul's default delays the start
-	}
 	if err := c.Start(ctx); err != nil {
 		return err
 	}
-	return measure(&bench{Cluster: c, rng: rng, net: o.net, dir: o.dir, every: o.every})
+
+	b := &bench{Cluster: c, rng: rand.New(rand.NewPCG(o.seed, 0)), net: net, dir: o.dir, every: o.every}
+	return b.measure(ctx, o, r)
 }
 
 // measure runs all phases.
@@ -131,12 +146,6 @@ func (b *bench) measure(ctx context.Context, o options, r *report) error {
 	if o.flips > 0 {
 		if err := b.besideFlips(ctx, o, r); err != nil {
 			return fmt.Errorf("flips: %w", err)
-		}
-	}
-	if o.costFor > 0 {
-		var err error
-		if r.Cost, err = b.cost(ctx, o.costFor); err != nil {
-			return fmt.Errorf("cost: %w", err)
 		}
 	}
 	return nil

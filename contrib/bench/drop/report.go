@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/contrib/percentile"
@@ -21,9 +22,10 @@ type report struct {
 	FlipRate  float64 `json:"flips_per_second,omitempty"`
 	EntryRate float64 `json:"log_entries_per_second,omitempty"`
 
-	Cost *cost `json:"cpu_percent,omitempty"`
-
-	Consul *peer `json:"consul,omitempty"`
+	Versions []string    `json:"versions,omitempty"`
+	Failures []*failures `json:"failures,omitempty"`
+	Costs    []cost      `json:"costs,omitempty"`
+	Machine  float64     `json:"load_average,omitempty"` // after the failures and costs
 
 	Verdict string `json:"verdict"` // "ok", or the error
 }
@@ -101,8 +103,30 @@ func (w *row) limits() (seenP50, seenP99, deathP99 float64) {
 	return 0, 250, 0
 }
 
-// print writes a table and one line of JSON.
+// print writes the tables and one line of JSON.
 func (r *report) print(out io.Writer) {
+	if len(r.Versions) > 0 {
+		fmt.Fprintf(out, "%s; load average of the machine %.1f\n\n", strings.Join(r.Versions, "; "), r.Machine)
+	}
+	if len(r.Failures) > 0 {
+		printFailures(out, r.Failures)
+	}
+	if len(r.Costs) > 0 {
+		printCosts(out, r.Costs)
+	}
+	if len(r.Rows) > 0 {
+		r.printSpread(out)
+	}
+
+	fmt.Fprintf(out, "verdict: %s\n", r.Verdict)
+	line, err := json.Marshal(r)
+	if err != nil {
+		line = []byte(err.Error())
+	}
+	fmt.Fprintf(out, "%s\n", line)
+}
+
+func (r *report) printSpread(out io.Writer) {
 	fmt.Fprintf(out, "milliseconds until no agent's DNS shows a dead instance\n\n")
 	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "", "", "drops", "from its death", "from its detection", "death to detection", "back after it listens")
 	fmt.Fprintf(out, "%-8s%-10s%6s   %-24s%-24s%-24s%s\n", "phase", "kind", "", "p50 / p99 (wanted)", "p50 / p99 (wanted)", "p50 / p99", "p50 / p99 (wanted)")
@@ -127,19 +151,6 @@ func (r *report) print(out io.Writer) {
 	if r.FlipRate > 0 {
 		fmt.Fprintf(out, "flips: %.0f a second, in %.1f log entries a second\n", r.FlipRate, r.EntryRate)
 	}
-	if c := r.Cost; c != nil {
-		fmt.Fprintf(out, "cost: %d watched checks add %.2f %% of a core (wanted %.1f): %.2f with the watch, %.2f without; load average of the machine %.1f\n",
-			costChecks, c.added(), costTarget, c.Watching, c.Off, c.Machine)
-	}
-	if p := r.Consul; p != nil {
-		fmt.Fprintf(out, "%s, plain, %d drops: %s from its death\n", p.Version, instances, pair(p.DeathP50, p.DeathP99, 0, 0))
-	}
-	fmt.Fprintf(out, "verdict: %s\n", r.Verdict)
-	line, err := json.Marshal(r)
-	if err != nil {
-		line = []byte(err.Error())
-	}
-	fmt.Fprintf(out, "%s\n", line)
 }
 
 // pair formats p50 and p99 with their targets, if any.
@@ -180,9 +191,6 @@ func (r *report) validate(strict bool) error {
 				return fmt.Errorf("%s, %s: %s is %.1f ms, wanted %.0f", w.Phase, w.Kind, f.what, f.got, f.want)
 			}
 		}
-	}
-	if strict && r.Cost != nil && r.Cost.added() > costTarget {
-		return fmt.Errorf("cost: %.2f %% of a core, wanted %.1f", r.Cost.added(), costTarget)
 	}
 	if strict && r.EntryRate*5 > r.FlipRate {
 		return fmt.Errorf("flips: %.0f a second made %.0f log entries, wanted a fifth", r.FlipRate, r.EntryRate)

@@ -38,7 +38,6 @@ func TestValidate(t *testing.T) {
 		"flips: 500 a second made 101 log entries, wanted a fifth":    {true, func(r *report) { r.EntryRate = 101 }},
 		"calm, plain: from death, p99 is 251.0 ms, wanted 250":        {true, func(r *report) { r.Rows[0].Kind, r.Rows[0].DeathP99 = "plain", 251 }},
 		"calm, hold: back, p99 is 501.0 ms, wanted 500":               {true, func(r *report) { r.Rows[2].ReturnP99 = 501 }},
-		"cost: 0.40 % of a core, wanted 0.3":                          {true, func(r *report) { r.Cost = &cost{Watching: 0.9, Off: 0.5} }},
 		"flips, hold: 0 drops happened, want 2":                       {false, func(r *report) { r.row("flips", "hold") }},
 	} {
 		r := good()
@@ -75,5 +74,25 @@ func TestPrintEndsInALineOfJSON(t *testing.T) {
 	}
 	if len(back.Rows) != 4 || back.Rows[2].NoticeP99 != 4 || back.Verdict != "ok" {
 		t.Errorf("came back as %+v", back)
+	}
+}
+
+func TestPrintComparison(t *testing.T) {
+	f := &failures{Name: thisTree, trials: []map[string]outcome{
+		{hangs: {took: 9 * time.Second, lost: 30}},
+		{hangs: {took: time.Second, lost: 2}},
+		{hangs: {took: 2 * time.Second, lost: 7}},
+	}}
+	f.summarize()
+	c := cost{Checks: 20, Interval: time.Second, Clients: []usage{{thisTree, 1.5, 20}, {consul, 2, 19}}}
+
+	var out bytes.Buffer
+	(&report{Failures: []*failures{f}, Costs: []cost{c}}).print(&out)
+
+	words := strings.Join(strings.Fields(out.String()), " ")
+	for _, want := range []string{"hangs 2.00 / 9.00", "hangs 13.0", "20 1s 1.50 (20) 2.00 (19) 0.75"} {
+		if !strings.Contains(words, want) {
+			t.Errorf("the tables lack %q:\n%s", want, &out)
+		}
 	}
 }
