@@ -19,6 +19,10 @@ import (
 // a host name, both IP families in parallel (RFC 8305).
 func dial(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, secure bool, protos ...string) (net.Conn, error) {
 	dialer := policy.dialer()
+	if !def.Hold {
+		dialer.KeepAlive = -1 // it takes four system calls, and a probe has its timeout
+	}
+
 	if watch := watchOf(ctx); watch != nil {
 		allow := dialer.Control
 		dialer.Control = func(network, address string, c syscall.RawConn) error {

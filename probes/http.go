@@ -30,9 +30,15 @@ const (
 // openHTTP prepares a check that sends one request over a new connection.
 func openHTTP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	wanted, follow, note := expectationOf(def), followsRedirects(def), proxyNote(def)
+	plain := isPlain(def)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		t := newTransport(def, policy)
-		defer t.CloseIdleConnections() // also cancels a dial that outlives the probe
+		var t http.RoundTripper = plainTransport{def, policy}
+		if !plain {
+			full := newTransport(def, policy)
+			defer full.CloseIdleConnections() // also cancels a dial that outlives the probe
+			t = full
+		}
+
 		client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 		if follow {
 			h := &redirectTransport{def: def, policy: policy, first: t, peer: hopOf}

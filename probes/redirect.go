@@ -41,7 +41,7 @@ func (a httpExpectation) expectsRedirect() bool {
 type redirectTransport struct {
 	def    *catalog.CheckDefinition
 	policy *egress
-	first  *http.Transport
+	first  http.RoundTripper
 	later  *http.Transport    // created at the first redirect
 	peer   func(net.Conn) hop // returns the peer of a connection
 }

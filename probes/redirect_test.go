@@ -60,7 +60,10 @@ func TestRemoteTargetCannotRedirectToLoopback(t *testing.T) {
 			http.Redirect(w, r, scheme+"://"+strings.Replace(home, "127.0.0.1", "localhost", 1)+"/secret", http.StatusFound)
 		})
 		def := catalog.CheckDefinition{HTTP: s.URL}
-		first := newTransport(&def, nil)
+		var first http.RoundTripper = plainTransport{def: &def}
+		if scheme == "https" { // both transports must report their peer
+			first = newTransport(&def, nil)
+		}
 		elsewhere := func(net.Conn) hop { return hop{addr: netip.MustParseAddr("192.0.2.7")} }
 		client := &http.Client{Transport: &redirectTransport{def: &def, first: first, peer: elsewhere}, CheckRedirect: checkRedirect}
 		res := probeHTTP(t.Context(), client, &def, expectationOf(&def))
