@@ -1,0 +1,36 @@
+# shellcheck shell=bash disable=SC2154 # a part of run.sh
+# The manual's check for Redis.
+
+run_redis() {
+  spawn redis redis-server --dir "$tmp" --save '' --repl-diskless-sync-delay 0 "$@"
+  database=$!
+}
+tell() { redis-cli "$@" >/dev/null; }
+
+step 'a primary'
+run_redis
+add_client a < <(recipe Redis json)
+passes redis
+
+hangs_and_recovers redis "$database"
+
+step 'it starts, and still loads its data'
+tell eval 'for i = 1, 50000 do redis.call("set", i, "some value") end' 0
+tell save
+stop "$database"
+run_redis --key-load-delay 2000 --loading-process-events-interval-bytes 1024
+fails redis -LOADING
+
+step 'a replica'
+crash "$database"
+run_redis --port 6380 --dbfilename primary.rdb
+run_redis --replicaof 127.0.0.1 6380
+await_match 60 'it follows its primary' '*master_link_status:up*' redis-cli info replication
+passes redis
+
+step 'it asks for a password'
+tell acl setuser muster on '>secret' +ping
+tell config set requirepass other
+fails redis -NOAUTH
+recipe Redis json | jq '.service.check.send |= "AUTH muster secret\r\n" + .' | change_services a
+passes redis
