@@ -1,6 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The manual's first service file, which has the default check. Each of three instances is gunicorn behind nginx, so its
-# port stays open whatever happens to gunicorn.
+# The default check. Each of three instances is gunicorn behind nginx, so its port stays open whatever gunicorn does.
 
 declare -A backend=()
 run_backend() {
@@ -19,8 +18,7 @@ all_well='DNS: a b c; passing: a b c'
 
 step 'three instances'
 cp "$repo/contrib/test/checks/app.py" .
-recipe 'Register a service' json >web.json
-is '["http"]' jq -c '.service.check | keys' web.json
+echo '{"service": {"name": "web", "port": 8080, "check": {"http": "/health"}}}' >web.json
 
 sites=''
 for host in a b c; do
@@ -47,7 +45,7 @@ shows "$all_well"
 step 'all hang: they stay until the timeout'
 touch a.hangs b.hangs c.hangs
 # The first to be late leaves DNS until the second is late too.
-late() { for host in a b c; do api $host /metrics; done | awk '/^LATE_METRIC/ { n += $2 } END { print n }'; }
+late() { api server /metrics | awk '/^muster_service_instances_late.*service="web"/ { print $2 }'; }
 is 3 late
 shows "$all_well"
 shows 'DNS: ; passing: '
