@@ -61,6 +61,8 @@ type Config struct {
 	// WatchListeners probes a check at once when the listening socket of its target on this host
 	// closes or opens. It has an effect only on Linux.
 	WatchListeners bool
+	// Batch starts regular probes together if they are due at about the same time; see [beat].
+	Batch bool
 	// Policy restricts the addresses that probes contact. Nil allows all.
 	Policy Policy
 	// Network carries the TCP and UDP connections of probes. Nil means the host's network.
@@ -83,6 +85,7 @@ type Runner struct {
 	held       *connBudget
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
+	started    time.Time
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // counts the goroutines of checks
@@ -103,6 +106,7 @@ func New(cfg Config) *Runner {
 		saved: newSavedState(cfg.Journal),
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
+	r.started = time.Now()
 	for kind := range r.kinds {
 		cfg.Metrics.Kind(string(kind))
 	}

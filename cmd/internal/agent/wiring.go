@@ -141,6 +141,7 @@ func (a *Agent) build(cfg *config.Config) error {
 				Report: report,
 				State:  a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
+				Batch:  true,
 				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 			})
 			return a.runner
