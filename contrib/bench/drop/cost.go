@@ -147,7 +147,7 @@ func (p prober) load(ctx context.Context, services []any) error {
 	want := len(services) + 1 // the node has a check too
 	for {
 		var checks []struct{ Status string }
-		if err := p.Call(ctx, p.Servers()[0], "GET", "/v1/health/node/"+p.agent.Node, nil, &checks); err != nil {
+		if err := p.Call(ctx, p.Servers()[0], "GET", "/v1/health/node/"+p.agent.Node+"?stale", nil, &checks); err != nil {
 			return fmt.Errorf("%s: %w", p.label, err)
 		}
 

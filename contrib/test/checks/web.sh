@@ -18,7 +18,8 @@ all_well='DNS: a b c; passing: a b c'
 
 step 'three instances'
 cp "$repo/contrib/test/checks/app.py" .
-echo '{"service": {"name": "web", "port": 8080, "check": {"http": "/health"}}}' >web.json
+recipe 'Register a service' json >web.json
+is '{"http":"/health"}' jq -c .service.check web.json
 
 sites=''
 for host in a b c; do
