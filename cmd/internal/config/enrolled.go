@@ -25,9 +25,18 @@ const (
 	EnrolmentCopy = "tls/enrolment"
 )
 
+// enrolmentCopy is the JSON in [EnrolmentCopy], after a line with its checksum.
+type enrolmentCopy struct {
+	Version int
+	Path    string // absolute
+	Text    string
+}
+
+const enrolmentCopyVersion = 1
+
 // EncodeEnrolmentCopy returns the content of [EnrolmentCopy].
 func EncodeEnrolmentCopy(path string, text []byte) ([]byte, error) {
-	return checkedjson.Encode(acceptedFile{Path: absolute(path), Text: string(text)})
+	return checkedjson.Encode(enrolmentCopy{Version: enrolmentCopyVersion, Path: absolute(path), Text: string(text)})
 }
 
 func isEnrolled(dataDir string) bool {
@@ -64,8 +73,11 @@ func (c *Config) saveEnrolment() error {
 
 // savedEnrolment returns the copy, or else the version among the accepted files.
 func savedEnrolment(dataDir string) (configFile, error) {
-	var saved acceptedFile
+	var saved enrolmentCopy
 	err := checkedjson.Read(filepath.Join(dataDir, EnrolmentCopy), &saved)
+	if err == nil && saved.Version != enrolmentCopyVersion {
+		err = fmt.Errorf("it has version %d, and this release knows %d", saved.Version, enrolmentCopyVersion)
+	}
 	if err == nil {
 		return configFile{path: saved.Path, text: []byte(saved.Text)}, nil
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // enrolledServer stands for the file that `muster init` writes.
@@ -90,5 +92,29 @@ func TestValidateWarnsOfLostContent(t *testing.T) {
 
 	if warnings, _ := Validate([]string{filepath.Join(m.dir, "a.json")}); len(warnings) > 0 {
 		t.Errorf("a single file gets %q", warnings)
+	}
+}
+
+func TestFormatOfTheEnrolmentCopy(t *testing.T) {
+	t.Parallel()
+	ofVersion := func(n int) string {
+		return string(checksum.PrependHeader(fmt.Appendf(nil, `{"Version":%d,"Path":"/enrolment.json","Text":"deny"}`, n)))
+	}
+
+	for _, c := range []struct{ name, file, want string }{
+		{"version 1", ofVersion(1), "deny"},
+		{"a later version", ofVersion(2), ""},
+		{"a flipped bit", strings.Replace(ofVersion(1), "deny", "denx", 1), ""},
+	} {
+		m := newMachine(t, nil)
+		m.markEnrolled()
+		if err := os.WriteFile(filepath.Join(m.dataDir, EnrolmentCopy), []byte(c.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		got, err := savedEnrolment(m.dataDir)
+		if string(got.text) != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("%s: %q and %v, want %q", c.name, got.text, err, c.want)
+		}
 	}
 }
