@@ -44,7 +44,8 @@ func isEnrolled(dataDir string) bool {
 	return dataDir != "" && err == nil
 }
 
-// isEnrolment reports whether a file is [EnrolmentFile], right or wrong. One that is gone or has no keys does not count.
+// isEnrolment reports whether a file is [EnrolmentFile], right or wrong. One that is gone does not count. Nor does a stub
+// without the sections for certificates, such as {"server": true}: it would open the host, and then replace the copy.
 func (f configFile) isEnrolment() bool {
 	if filepath.Base(f.path) != EnrolmentFile {
 		return false
@@ -54,7 +55,8 @@ func (f configFile) isEnrolment() bool {
 	}
 
 	o := outlineOf(f.path, f.text)
-	return !f.isEmpty() && (!o.parses || o.hasSettings())
+	isStub := o.parses && !slices.Contains(o.top, "tls") && !slices.Contains(o.top, "enrolment")
+	return !f.isEmpty() && !isStub
 }
 
 // saveEnrolment brings the copy up to date. The operator may have edited the file, and 0.3.0 wrote no copy.
@@ -83,7 +85,12 @@ func savedEnrolment(dataDir string) (configFile, error) {
 	}
 
 	record, _ := readAccepted(dataDir, &Files{}) // without it, the error of the copy counts
-	for _, a := range record.Settings {
+	known := record.Settings
+	if record.Started != nil { // 0.3.0 may have reloaded without the file
+		known = slices.Concat(known, *record.Started)
+	}
+
+	for _, a := range known {
 		if f := (configFile{path: a.Path, text: []byte(a.Text)}); f.isEnrolment() {
 			return f, nil
 		}
@@ -123,8 +130,8 @@ func (b *builder) keepingEnrolment(o LoadOptions, files *Files, dataDir string) 
 
 	b = builderOf(o, files.including(saved))
 	b.enrolment = saved
-	b.warn(fmt.Sprintf("%s: is missing or has no settings, so this enrolled host uses the copy in %s. Restore the file, and "+
-		"make your tools spare it and the directory tokens", saved.path, filepath.Join(dataDir, EnrolmentCopy)))
+	b.warn(fmt.Sprintf("%s: is missing or incomplete, so this enrolled host uses the copy in %s instead. "+
+		"Restore the file, and make your tools spare it and the directory tokens", saved.path, filepath.Join(dataDir, EnrolmentCopy)))
 	return b
 }
 

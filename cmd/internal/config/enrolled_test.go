@@ -12,7 +12,7 @@ import (
 )
 
 // enrolledServer stands for the file that `muster init` writes.
-const enrolledServer = `{"server": true, "node_name": "enrolled", "ui": true, ` + aclSettings + `}`
+const enrolledServer = `{"server": true, "node_name": "enrolled", "ui": true, "tls": {}, ` + aclSettings + `}`
 
 func (m *machine) markEnrolled() {
 	m.Helper()
@@ -34,6 +34,7 @@ func TestAnEnrolledHostStaysEnrolled(t *testing.T) {
 	}{
 		{"the file is deleted", texts{EnrolmentFile: removed}, nil, stays},
 		{"it has no keys", texts{EnrolmentFile: "{}"}, nil, stays},
+		{"a stub replaces it", texts{EnrolmentFile: `{"server": true}`}, nil, stays},
 		{"it is a link to nothing", texts{EnrolmentFile: dangling}, nil, stays},
 		{"other settings are wrong too", texts{EnrolmentFile: removed, "b.json": "{"}, nil, stays},
 		{"0.3.0 has saved no copy", texts{EnrolmentFile: removed}, []string{EnrolmentCopy}, stays},
@@ -115,6 +116,22 @@ func TestFormatOfTheEnrolmentCopy(t *testing.T) {
 		got, err := savedEnrolment(m.dataDir)
 		if string(got.text) != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("%s: %q and %v, want %q", c.name, got.text, err, c.want)
+		}
+	}
+}
+
+func TestAnEnrolmentOutlastsAReloadOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil)
+	m.markEnrolled()
+	record := accepted{Started: &[]acceptedFile{{Path: filepath.Join(m.dir, EnrolmentFile), Text: enrolledServer}}}
+	if err := record.save(m.dataDir); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, start := range []string{"first", "second"} {
+		if cfg := m.mustStart(nil); !cfg.Server || !cfg.ACL.Mode().DefaultDeny {
+			t.Errorf("the %s start gives no server with ACLs", start)
 		}
 	}
 }

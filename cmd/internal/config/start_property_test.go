@@ -279,7 +279,7 @@ func TestStartsAfterEditsAndMistakes(t *testing.T) {
 				mistakes: map[string]bad{}, services: map[string]int{}, had: map[string]int{}, ports: map[string]int{},
 			}
 			o.markEnrolled()
-			o.meant[EnrolmentFile] = `{"server": true, "rejoin_after_leave": true}`
+			o.meant[EnrolmentFile] = `{"server": true, "rejoin_after_leave": true, "tls": {}}`
 			o.define("first")
 			onDisk := o.write(nil)
 			o.restart()
