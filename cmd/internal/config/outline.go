@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"reflect"
 	"regexp"
 	"slices"
@@ -88,8 +87,11 @@ func (o outline) isServiceFile() bool {
 
 // The functions below look at text that may not parse. They only guess; see [start.isServiceFile].
 
-// foldText returns a text in the form in which keys are compared. NUL is from UTF-16.
-func foldText(text []byte) string { return decode.Fold(string(bytes.ReplaceAll(text, []byte{0}, nil))) }
+// foldText returns a text in the form in which keys are compared, with all quotes as in JSON. NUL is from UTF-16.
+func foldText(text []byte) string {
+	plain := strings.NewReplacer("\x00", "", "'", `"`, "‘", `"`, "’", `"`, "“", `"`, "”", `"`, "„", `"`)
+	return decode.Fold(plain.Replace(string(text)))
+}
 
 // firstWord skips comments and Markdown's fences.
 var firstWord = sync.OnceValue(func() *regexp.Regexp {
@@ -116,7 +118,11 @@ func namesIn(text []byte) map[string]bool {
 }
 
 var guardPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\b(?:(?:acl|tls|httpconfig)"?\s*[:=]?\s*\{|(?:encrypt|verifyincoming)"?\s*[:=])`)
+	const (
+		sections = `acl|tls|httpconfig`
+		keys     = `acl\W+enabled|defaultpolicy|encrypt|verifyincoming\w*|certfile|clientaddr`
+	)
+	return regexp.MustCompile(`\b(?:(?:` + sections + `)"?\s*[:=]?\s*\{|(?:` + keys + `)"?\s*[:=])`)
 })
 
 // showsGuard reports whether a text shows a setting that restricts access to the agent.

@@ -220,6 +220,12 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"a new file without keys", nil, texts{"b.json": `{`}, failsOnce},
 		{"a deleted service stays deleted beside wrong settings", texts{"db.json": db}, texts{"db.json": removed, "b.json": `{`}, failsOnce},
 		{"new settings hide in a service file", nil, texts{"api.json": `{"service": {"name": "api", "acl": {"enabled": true}}`}, failsOnce},
+		{"they hide in single quotes", nil, texts{"x.json": `{'service': {'name': 'x'}, 'tls': {}}`}, failsOnce},
+		{"they hide in curly quotes", nil, texts{"x.json": `{"service": {"name": "x"}, “acl”: {“enabled”: true}}`}, failsOnce},
+		{"they hide in YAML", nil, texts{"x.json": "service:\n  name: x\nacl:\n  enabled: true"}, failsOnce},
+		{"they hide in a key with a dot", nil, texts{"x.hcl": "service { name = \"x\" }\nacl.enabled = true"}, failsOnce},
+		{"client_addr hides", nil, texts{"x.hcl": "service { name = \"x\"\nclient_addr = \"127.0.0.1\""}, failsOnce},
+		{"tags only look like them", nil, texts{"x.json": `{"service": {"name": "x", "tags": ["acl", "router.tls=true"]}`}, asBefore},
 		{
 			"settings in use move there", texts{"acl.json": `{"acl": {"enabled": true}}`},
 			texts{"acl.json": removed, "api.json": `{"service": {"name": "api", "acl": {"enabled": true}}}`}, failsOnce,
