@@ -85,6 +85,7 @@ func (b *builder) recordClashes() {
 		for _, p := range s.services() {
 			at := s.pos.Problem(idPath(s, p.at), "")
 			for _, i := range names.OfService(&p.def) {
+				b.clashing = append(b.clashing, at.File)
 				if !reported[i] { // report each record once
 					reported[i] = true
 					b.recordClash(i, fmt.Sprintf("service %q at %s", p.def.Name, location(at)))

@@ -66,6 +66,7 @@ type refusal struct {
 	strict       bool
 	flags        string   // their hash
 	missingCerts []string // the paths of certificates and keys that cannot be read
+	clashing     []string // the files of services whose name has a record; problems name only the record's file
 	// byStore is set if the files load, and only the store of registrations refuses them. Their settings are valid then.
 	byStore bool
 }
@@ -128,7 +129,7 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 	if len(fatal) > 0 {
 		return Config{}, &refusal{
 			problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles,
-			flags: o.flagsHash(), missingCerts: b.missingCerts,
+			flags: o.flagsHash(), missingCerts: b.missingCerts, clashing: b.clashing,
 		}
 	}
 	for _, p := range tolerated {
@@ -176,6 +177,7 @@ type builder struct {
 	private      bool       // the machine has no public address
 	forStart     bool       // see [Files]
 	missingCerts []string   // see [refusal]
+	clashing     []string   // see [refusal]
 	enrolment    configFile // [EnrolmentFile] or its copy; may be zero
 
 	host      hostaddr.Addrs

@@ -203,6 +203,12 @@ func (s *start) wrongFiles() []configFile {
 	for _, p := range problemsOf(s.err) {
 		named[p.File] = true
 	}
+	if refused, is := errors.AsType[*refusal](s.err); is {
+		for _, path := range refused.clashing {
+			named[path] = true
+		}
+	}
+
 	return slices.DeleteFunc(slices.Clone(s.files.list), func(f configFile) bool { return !named[f.path] })
 }
 
@@ -295,18 +301,12 @@ func (s *start) withoutWrongServices() (Config, bool) {
 		right[i].onlySettings = isAmong(f, wrong)
 	}
 	cfg, err := s.load(s.files.with(right))
-
-	// No mistake names the file of a service that clashes with a setting, so all services stay as they were.
-	keepAll := err != nil
-	if keepAll {
-		cfg, err = s.load(s.files.with(onlySettings(right)))
-	}
 	if err != nil {
 		return Config{}, false
 	}
 
 	record := accepted{Settings: acceptedOf(s.files.with(right), false).Settings}
-	if !s.useDefinitions(&cfg, record, keepAll) {
+	if !s.useDefinitions(&cfg, record, false) {
 		return Config{}, false
 	}
 

@@ -159,6 +159,11 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"a new file repeats an ID", nil, texts{"a.json": `{"service": {"name": "api", "port": 2}}`}, asBefore},
 		{"a service moves out of the wrong file", nil, texts{"api.json": `{"services": [`, "b.json": `{"service": {"name": "api", "port": 2}}`}, asBefore},
 		{"a service takes a record's name", texts{"dns.json": `{"dns_records": ["db.service.consul. A 10.0.0.9"]}`}, texts{"db.json": db}, asBefore},
+		{
+			"other files apply beside that service", texts{"dns.json": `{"dns_records": ["db.service.consul. A 10.0.0.9"]}`},
+			texts{"db.json": db, "db2.json": `{"service": {"name": "db", "id": "2"}}`, "web.json": `{"service": {"name": "web"}}`},
+			asBefore + " web:0",
+		},
 		{"an ID of muster", nil, texts{"c.json": `{"service": {"name": "consul"}}`}, asBefore},
 		{
 			"a guard that it had before", texts{"db.json": `{"service": {"name": "db", "port": 5, "guard": {}}}`},
