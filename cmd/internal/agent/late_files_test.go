@@ -62,3 +62,13 @@ func TestFormerSettingsPassNoRollout(t *testing.T) {
 	a.reloads(200, "nothing changed")
 	a.shows(currentSettings, 200, "ready")
 }
+
+func TestWithACLsReadinessNamesNoFile(t *testing.T) {
+	a := setup{tweak: func(cfg *config.Config) {
+		cfg.ACL.Enabled = true
+		cfg.Origin.FormerSettings = true
+		cfg.Origin.Mistakes = []string{"a typo"}
+		cfg.Origin.First.File = "acl.json"
+	}}.start(t)
+	a.shows(currentSettings, 503, "not ready: some of the agent's settings are not in force")
+}

@@ -226,6 +226,9 @@ func (d *Dispatcher) OverControlSocket(r *http.Request) bool {
 
 func (d *Dispatcher) holdTimeout() time.Duration { return cmp.Or(d.HoldTimeout, DefaultHoldTimeout) }
 
+// OverControlSocket is [Dispatcher.OverControlSocket] for a handler.
+func (r *Request) OverControlSocket() bool { return r.d.OverControlSocket(r.Request) }
+
 // untilClosing returns a context that also ends when the server closes. The caller must call release.
 func (d *Dispatcher) untilClosing(ctx context.Context) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)
