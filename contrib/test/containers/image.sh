@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs the container image like Consul's, on one engine: with variables, mounts, users and capabilities.
-# run.sh starts it with $ENGINE, and with the archive of the image as its argument.
+# run.sh starts it with $ENGINE, and with the archive of the image and the program of Compose as its arguments.
 # shellcheck disable=SC2016 # the shell in the container expands these
 . "$(dirname "$0")/../lib.sh"
 archive=$(realpath "$1")
+compose_program=$2
 make_tmp
 . "$repo/contrib/test/lib/engines.sh"
 use_engine
@@ -94,4 +95,59 @@ await 60 'a server with a volume' engine exec own muster kv put a 2
 end own
 run again -v former:/var/lib/muster -v other:/consul/data muster "${server[@]}"
 is 2 engine exec again muster kv get a
+end again
+
+step 'a container on its former settings is unhealthy, and answers DNS'
+mkdir -m 755 "$tmp/settings"
+settings() { install -m 644 /dev/stdin "$tmp/settings/acl.hcl" <<<"$1"; }
+unhealthy() {
+  ! healthy "$1" && engine inspect --format '{{json .State.Health}}' "$1" | has '"unhealthy".*former settings.*acl.hcl'
+}
+rolled=(--network host -v rolled:/var/lib/muster -v "$tmp/settings:/consul/config"
+  --health-interval 1s --health-start-period 1s muster "${server[@]}" -bind 127.0.0.1)
+settings 'acl { enabled = true }'
+run right "${rolled[@]}"
+await 60 'the right file' healthy right
+is 127.0.0.1 netns_dig @127.0.0.1 -p 8600 +short consul.service.consul
+end right
+
+settings 'acl { enabled = true, default_polcy = "deny" }'
+run changed -e 'CONSUL_LOCAL_CONFIG={"ui": true}' "${rolled[@]}"
+await 60 'no fallback with other variables' logged changed 'does not fall back'
+is 1 engine wait changed
+run mistyped --restart on-failure "${rolled[@]}"
+await 90 'the reason in the health check' unhealthy mistyped
+is 127.0.0.1 netns_dig @127.0.0.1 -p 8600 +short consul.service.consul
+capture engine exec mistyped muster ready
+
+settings 'acl { enabled = true, default_policy = "deny" }'
+engine restart mistyped >/dev/null
+await 60 'the corrected file' healthy mistyped
+end mistyped
+
+if [ "$ENGINE" = docker ]; then # Compose needs an engine that runs health checks by itself
+  step 'Compose stops a rollout there'
+  settings 'acl {'
+  cat >"$tmp/rollout.yaml" <<YAML
+name: rollout
+volumes: {rolled: {external: true}}
+services:
+  agent:
+    image: muster
+    command: ${server[*]} -bind 127.0.0.1
+    network_mode: host
+    restart: on-failure
+    volumes: ["rolled:/var/lib/muster", "$tmp/settings:/consul/config"]
+    healthcheck: {interval: 1s, start_period: 1s}
+  app:
+    image: muster
+    command: sleep 1000
+    network_mode: none
+    depends_on: {agent: {condition: service_healthy}}
+YAML
+  compose() { DOCKER_HOST=unix://$tmp/engine.sock "$compose_program" --progress quiet -f "$tmp/rollout.yaml" "$@"; }
+  ! compose up --wait || fail 'the rollout has passed'
+  await 90 'the agent runs, and is unhealthy' unhealthy rollout-agent-1
+  is agent compose ps --services --status running
+fi
 step 'done'

@@ -38,10 +38,10 @@ for target in web muster; do # both use this machine's Go, modules and build cac
     -v "$tmp/packages:/packages:ro" --format docker --target $target -f contrib/cluster/Dockerfile -t "docker.io/library/$name" . >/dev/null
 done
 podman save -q -o "$tmp/image.tar" docker.io/library/muster
-on_both_engines contrib/test/containers/image.sh "$tmp/image.tar"
+compose_program=$(conda_program docker-compose) || fail 'docker-compose is missing and micromamba cannot install it: see https://github.com/docker/compose'
+on_both_engines contrib/test/containers/image.sh "$tmp/image.tar" "$compose_program"
 
 step 'compose files'
-compose_program=$(conda_program docker-compose) || fail 'docker-compose is missing and micromamba cannot install it: see https://github.com/docker/compose'
 spawn service "${podman[@]}" system service --time 0 "unix://$tmp/docker.sock"
 await 30 'the Docker API' test -S "$tmp/docker.sock"
 compose() { DOCKER_HOST=unix://$tmp/docker.sock "${in_netns[@]}" "$compose_program" --progress quiet -f "$@"; }
