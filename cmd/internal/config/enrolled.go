@@ -98,6 +98,12 @@ func savedEnrolment(dataDir string) (configFile, error) {
 	return configFile{}, err
 }
 
+// SavedEnrolment returns the path and the text of [EnrolmentFile], as a data directory remembers them.
+func SavedEnrolment(dataDir string) (path string, text []byte, err error) {
+	saved, err := savedEnrolment(dataDir)
+	return saved.path, saved.text, err
+}
+
 // isEnrolmentDir reports whether [EnrolmentFile] belongs into a path. Nobody misses it in a draft or a single file.
 func isEnrolmentDir(path, dataDir string) bool {
 	saved, err := savedEnrolment(dataDir)
@@ -122,7 +128,8 @@ func (b *builder) keepingEnrolment(o LoadOptions, files *Files, dataDir string) 
 	saved, err := savedEnrolment(dataDir)
 	if err != nil {
 		message := fmt.Sprintf("is missing on this enrolled host, and its copy %s cannot be read: %s. Restore the file, or "+
-			"enroll the host again with `muster invite create -node NAME`. To run without its role, ACLs and encryption, delete %s",
+			"enroll the host again with `muster invite create -role ROLE -node NAME`. "+
+			"To run without its role, ACLs and encryption, delete %s",
 			filepath.Join(dataDir, EnrolmentCopy), withoutPath(err), filepath.Join(dataDir, EnrolledMark))
 		b.problems = append(b.problems, decode.Problem{File: EnrolmentFile, Message: message})
 		return b
@@ -131,7 +138,7 @@ func (b *builder) keepingEnrolment(o LoadOptions, files *Files, dataDir string) 
 	b = builderOf(o, files.including(saved))
 	b.enrolment = saved
 	b.warn(fmt.Sprintf("%s: is missing or incomplete, so this enrolled host uses the copy in %s instead. "+
-		"Restore the file, and make your tools spare it and the directory tokens", saved.path, filepath.Join(dataDir, EnrolmentCopy)))
+		"Run `sudo muster enroll -restore`, and make your tools spare the file and the directory tokens", saved.path, filepath.Join(dataDir, EnrolmentCopy)))
 	return b
 }
 

@@ -54,6 +54,10 @@ func (s *commandSet) withHost(action func(*cli.Context, *host) error) cli.Action
 			return err
 		}
 		defer h.close()
+
+		if err := h.restoreSettings(c, s.Stderr); err != nil {
+			return err
+		}
 		if h.out = s.Stdout; c.String("format") == "json" {
 			h.out = s.Stderr
 		}
@@ -117,6 +121,7 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
+			console.SwitchFlag("restore", "only restore a deleted enrolment.json, with the host's token. It needs no invitation"),
 			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},
 		),
 		Action: s.withHost(s.enroll),
@@ -172,6 +177,9 @@ func readPasted(readLine func() (string, error)) (text string, err error) {
 }
 
 func (s *commandSet) enroll(c *cli.Context, h *host) error {
+	if c.Bool("restore") {
+		return h.reportRestore()
+	}
 	if c.IsSet("step") {
 		return s.takeStep(c, h)
 	}

@@ -107,6 +107,7 @@ type host struct {
 
 	earlier    settings // of an earlier run
 	earlierErr error    // why the file holds more than that
+	restored   bool     // the file was missing, and this run has restored it
 	// copied is the evidence that this machine is a copy of the one that enrolled, and sign a weaker one. Both may be empty.
 	copied, sign string
 }
@@ -230,16 +231,6 @@ func (h *host) done() (invitation string, is bool) {
 // hasState reports whether an agent of some cluster has used the data directory.
 func (h *host) hasState() bool { return h.data.has("raft") || h.data.has("view") }
 
-// hasLostSettings reports whether the host is enrolled, and somebody has deleted console.SettingsFile.
-func (h *host) hasLostSettings() bool {
-	return h.data.has(doneFile) && !h.conf.has(console.SettingsFile)
-}
-
-func (h *host) errLostSettings() error {
-	return fmt.Errorf("this host is enrolled, but %s is missing, and nothing was changed. Restore it from its copy in %s, as enrolment.md shows",
-		filepath.Join(h.conf.Name(), console.SettingsFile), filepath.Join(h.data.Name(), config.EnrolmentCopy))
-}
-
 func (h *host) errHasState() error {
 	if h.hasLostSettings() {
 		return h.errLostSettings()
@@ -320,7 +311,7 @@ func (h *host) writeSettings(s settings) error {
 	}
 	text = append(text, '\n')
 
-	saved, err := config.EncodeEnrolmentCopy(filepath.Join(h.conf.Name(), console.SettingsFile), text)
+	saved, err := config.EncodeEnrolmentCopy(h.settingsPath(), text)
 	if err != nil {
 		return err
 	}
@@ -328,6 +319,10 @@ func (h *host) writeSettings(s settings) error {
 		return err
 	}
 
+	return h.writeSettingsFile(text)
+}
+
+func (h *host) writeSettingsFile(text []byte) error {
 	forAgent, mode := *h.conf, fs.FileMode(0o600)
 	if h.data.owner != caller { // the agent reads it through its group
 		forAgent.owner, mode = owner{caller.uid, h.data.owner.gid}, 0o640
@@ -397,7 +392,7 @@ func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, cha
 		if changed && h.hasState() {
 			verb = "Restart"
 		}
-		fmt.Fprintf(h.out, "%s the agent with: %s agent -config-dir %s\n", verb, s.Name, h.conf.Name())
+		fmt.Fprintf(h.out, "%s the agent with: %s agent -config-dir %s -data-dir %s\n", verb, s.Name, h.conf.Name(), cfg.DataDir)
 		if h.conf.Name() != console.ConfigDir {
 			fmt.Fprintf(h.out, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))
 		}
