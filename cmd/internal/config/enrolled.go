@@ -98,10 +98,23 @@ func savedEnrolment(dataDir string) (configFile, error) {
 	return configFile{}, err
 }
 
-// SavedEnrolment returns the path and the text of [EnrolmentFile], as a data directory remembers them.
-func SavedEnrolment(dataDir string) (path string, text []byte, err error) {
+// SavedEnrolment returns the text of [EnrolmentFile] as a data directory remembers it, and the host's token in it. The
+// agent's user can write the copy, so it must be the one of this path, and must not lead root to another directory.
+func SavedEnrolment(path, dataDir string) (text []byte, token string, err error) {
 	saved, err := savedEnrolment(dataDir)
-	return saved.path, saved.text, err
+	if err != nil {
+		return nil, "", err
+	}
+
+	b := newBuilder(LoadOptions{})
+	b.decode(saved.path, saved.text)
+	if len(b.problems) > 0 {
+		return nil, "", b.problems[0]
+	}
+	if saved.path != path || b.cfg.DataDir != dataDir {
+		return nil, "", fmt.Errorf("it is for %q and the data directory %q", saved.path, b.cfg.DataDir)
+	}
+	return saved.text, string(b.cfg.ACL.Tokens.Agent), nil
 }
 
 // isEnrolmentDir reports whether [EnrolmentFile] belongs into a path. Nobody misses it in a draft or a single file.

@@ -1,7 +1,6 @@
 package enroll
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -32,13 +31,13 @@ func (h *host) restoreSettings(c flags, notes io.Writer) error {
 	if !h.hasLostSettings() {
 		return nil
 	}
-	text, saved, err := h.savedSettings()
+	text, token, err := config.SavedEnrolment(h.settingsPath(), h.data.Name())
 	if err != nil {
 		fmt.Fprintf(notes, "Warning: %s is missing, and its copy cannot be used: %v\n", h.settingsPath(), err)
 		return nil
 	}
 
-	if token := saved.ACL.Tokens.Agent; token != "" && !h.conf.has(console.HostTokenFile) {
+	if token != "" && !h.conf.has(console.HostTokenFile) {
 		if err := h.conf.write(console.HostTokenFile, []byte(token+"\n"), 0o600); err != nil {
 			return err
 		}
@@ -56,23 +55,6 @@ func (h *host) restoreSettings(c flags, notes io.Writer) error {
 	*h = *restored
 	h.restored = true
 	return nil
-}
-
-// savedSettings returns the copy of console.SettingsFile.
-func (h *host) savedSettings() (text []byte, saved settings, err error) {
-	path, text, err := config.SavedEnrolment(h.data.Name())
-	if err != nil {
-		return nil, settings{}, err
-	}
-	if err := json.Unmarshal(text, &saved); err != nil {
-		return nil, settings{}, err
-	}
-
-	// The agent's user can write the copy, so it must not lead root into another directory.
-	if path != h.settingsPath() || saved.DataDir != h.data.Name() {
-		return nil, settings{}, fmt.Errorf("it is for %q and the data directory %q", path, saved.DataDir)
-	}
-	return text, saved, nil
 }
 
 // reportRestore ends `enroll -restore`.

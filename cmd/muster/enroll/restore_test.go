@@ -5,6 +5,7 @@ package enroll
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"muster/cmd/internal/config"
@@ -38,13 +39,25 @@ func TestAPurgedHostGetsItsFilesBack(t *testing.T) {
 	}
 }
 
-func TestACopyForAnotherDirectoryIsNotRestored(t *testing.T) {
-	m := newMachine(t, map[string]string{"data/" + doneFile: ""})
-	m.run("enroll -restore", "", 1, "enroll the host again")
+func TestWhichCopiesAreRestored(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		code       int
+		want       string
+	}{
+		{"an edited file", "\ufeff// mine\r\n" + `{"data_dir": "DIR/data"}`, 0, "is restored"},
+		{"another directory", `{"data_dir": "DIR/other"}`, 1, "and the data directory"},
+		{"two directories", `{"data_dir": "DIR/other", "DataDir": "DIR/data"}`, 1, "its copy cannot be used"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMachine(t, map[string]string{"data/" + doneFile: ""})
+			m.run("enroll -restore", "", 1, "enroll the host again")
 
-	saved, err := config.EncodeEnrolmentCopy(m.dir+"/conf/enrolment.json", []byte(`{"data_dir": "/elsewhere"}`))
-	if err := errors.Join(err, os.WriteFile(m.dir+"/data/"+config.EnrolmentCopy, saved, 0o600)); err != nil {
-		t.Fatal(err)
+			saved, err := config.EncodeEnrolmentCopy(m.dir+"/conf/enrolment.json", []byte(strings.ReplaceAll(c.text, "DIR", m.dir)))
+			if err := errors.Join(err, os.WriteFile(m.dir+"/data/"+config.EnrolmentCopy, saved, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			m.run("enroll -restore", "", c.code, c.want)
+		})
 	}
-	m.run("enroll -restore", "", 1, `the data directory "/elsewhere"`)
 }
