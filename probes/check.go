@@ -154,7 +154,8 @@ func (c *check) setStatus(res aliasResult, seen time.Time) bool {
 // caller holds mu.
 func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time) bool {
 	err := c.report(reply, output, seen)
-	if err != nil && !c.reportFailed {
+	removed := catalog.CodeOf(err) == catalog.NotFound // the Runner hears of that a moment later
+	if err != nil && !removed && !c.reportFailed {
 		c.log.Error("cannot report check status", "status", c.state.status, "error", err)
 	}
 	c.reportFailed = err != nil

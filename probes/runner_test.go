@@ -224,7 +224,13 @@ func TestFailedReportsAreLoggedOnce(t *testing.T) {
 			o.setErr(nil)
 			advance(5 * time.Second)
 		}
+		o.setErr(errUnknownCheck("c"))
+		advance(5 * time.Second)
 		r.Close()
+
+		if strings.Contains(log.String(), "Unknown check") {
+			t.Errorf("the last result of a removed check is logged as an error:\n%s", log.String())
+		}
 		if n := strings.Count(log.String(), "disk is full"); n != 2 {
 			t.Errorf("two rows of refusals were logged %d times:\n%s", n, log.String())
 		}
