@@ -135,3 +135,37 @@ func TestRetryAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+func fastCheck(id string) catalog.CheckDefinition {
+	return catalog.CheckDefinition{ID: id, HTTP: "http://127.0.0.1:1/"}
+}
+
+func TestHangingFastChecksDelayNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &recorder{}
+		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxConcurrent = 2 })
+		defer r.Close()
+
+		reply := func(ctx context.Context, def *catalog.CheckDefinition) Result {
+			if strings.HasPrefix(def.ID, "hangs") {
+				<-ctx.Done()
+			}
+			return Result{Status: catalog.Passing}
+		}
+		r.stubProbe(reply)
+		r.kinds[catalog.KindHTTP] = periodic(10*time.Second, stateless(reply))
+
+		r.Reconcile([]catalog.CheckDefinition{
+			fastCheck("hangs1"), fastCheck("hangs2"), fastCheck("fast"), tcpCheck("tcp", time.Second),
+		}, nil)
+		advance(4900 * time.Millisecond)
+
+		probes := map[string]int{}
+		for _, report := range o.take() {
+			probes[report.id]++
+		}
+		if probes["fast"] != 5 || probes["tcp"] != 5 {
+			t.Errorf("probes in 5 s: %v, want 5 of each healthy check", probes)
+		}
+	})
+}

@@ -56,7 +56,7 @@ func (p *prober) close() {
 // probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
 func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool) {
 	c := p.check
-	release, ok := c.runner.acquireSlot(ctx, extra)
+	release, ok := c.acquireSlot(ctx, extra)
 	if !ok {
 		return a, false
 	}
@@ -164,14 +164,20 @@ func (p *prober) timeout(now time.Time) (_ time.Duration, note string) {
 
 // acquireSlot waits for a probe slot, and returns false if ctx ends first. Extra probes may also use extraSlots, so
 // that slow targets do not delay them.
-func (r *Runner) acquireSlot(ctx context.Context, extra bool) (release func(), ok bool) {
+func (c *check) acquireSlot(ctx context.Context, extra bool) (release func(), ok bool) {
+	r := c.runner
+	slots := r.slots
+	if c.thresholds.fast {
+		slots = r.fastSlots
+	}
+
 	var spare chan struct{} // a nil channel is never ready
 	if extra {
 		spare = r.extraSlots
 	}
 	select {
-	case r.slots <- struct{}{}:
-		return func() { <-r.slots }, true
+	case slots <- struct{}{}:
+		return func() { <-slots }, true
 	case spare <- struct{}{}:
 		return func() { <-r.extraSlots }, true
 	case <-ctx.Done():

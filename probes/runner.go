@@ -53,7 +53,7 @@ type Config struct {
 	// ms.
 	MaxInitialDelay time.Duration
 	// MaxConcurrent limits how many probes run at once. 0 means 512. Extra probes between intervals have an eighth as
-	// many additional slots.
+	// many additional slots. Fast checks have their own slots, and at least as many.
 	MaxConcurrent int
 	// MaxHeld limits how many connections checks with "hold" keep open. Further checks hold none. 0 means half of the
 	// open file limit.
@@ -82,6 +82,7 @@ type Runner struct {
 	kinds      map[catalog.Kind]runFunc
 	slots      chan struct{} // one token per running probe
 	extraSlots chan struct{} // additional tokens for extra probes
+	fastSlots  chan struct{} // in place of slots, for fast checks
 	held       *connBudget
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
@@ -107,6 +108,11 @@ func New(cfg Config) *Runner {
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
 	r.started = time.Now()
+
+	// A fast check that hangs takes a slot all the time, and one that waits for a slot notices nothing. So only the
+	// limit on open files bounds their slots: they get half of what held connections leave.
+	r.fastSlots = make(chan struct{}, max(cfg.MaxConcurrent, defaultMaxHeld()/2))
+
 	for kind := range r.kinds {
 		cfg.Metrics.Kind(string(kind))
 	}
