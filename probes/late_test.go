@@ -77,7 +77,7 @@ func TestFastCheck(t *testing.T) {
 		{"nor are errors for under 2 s", def{}, "3*ok 8*503 ok", "3:unconfirmed 5:passing"},
 		{"errors for 2 s are", def{}, "3*ok 10*503 ok", "3:unconfirmed 5:critical 7:passing"},
 		{"a slow reply confirms no error", def{}, "3*ok 503 5s ok", "3:unconfirmed 8.25:passing"},
-		{"a hang does", def{}, "3*ok 503 1h", "3:unconfirmed 12:critical"},
+		{"a hang does", def{}, "3*ok 503 1h", "3:unconfirmed 13.25:critical"},
 		{"a threshold comes before the 2 s", def{FailuresBeforeCritical: 2}, "3*ok 503", "4:unconfirmed 6:critical"},
 
 		{"a hang is late until the timeout", def{}, "3*ok 1h", "4.25:late 13:unconfirmed 15.25:critical"},
@@ -168,4 +168,40 @@ func TestHangingFastChecksDelayNoOthers(t *testing.T) {
 			t.Errorf("probes in 5 s: %v, want 5 of each healthy check", probes)
 		}
 	})
+}
+
+// The agent is down for 3 s. Its first report afterwards must be what it would have been without the restart.
+func TestFastCheckAcrossARestart(t *testing.T) {
+	takes := func(d time.Duration) probe { return (&spy{takes: d}).probe }
+
+	for _, c := range []struct {
+		name          string
+		before, after probe
+		want          catalog.Condition // of a passing check
+	}{
+		{"a slow reply confirms no error", scripted("PPCCCCC"), takes(time.Second), ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := &recorder{}
+			dir := t.TempDir()
+			run := func(p probe, status catalog.Status) []report {
+				r, kill := restartable(t, dir, o, p)
+				r.kinds[catalog.KindHTTP] = periodic(10*time.Second, stateless(p))
+				r.Reconcile([]catalog.CheckDefinition{fastCheck("c")}, map[string]catalog.Status{"c": status})
+				advance(2900 * time.Millisecond)
+
+				reports := o.take()
+				dir = kill()
+				return reports
+			}
+
+			before := run(c.before, catalog.Passing)
+			advance(3 * time.Second)
+
+			after := run(c.after, before[len(before)-1].status)
+			if len(after) == 0 || after[0].status != catalog.Passing || after[0].condition != c.want {
+				t.Errorf("%s: reports %+v, want passing with the condition %q", c.name, after, c.want)
+			}
+		})
+	}
 }

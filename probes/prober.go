@@ -22,9 +22,9 @@ type prober struct {
 	done     func()        // releases what the probes share
 	fallback time.Duration // the kind's default timeout
 
-	running     chan Result   // of the probe that has not returned yet, or nil
-	lastSuccess time.Time     // when the last successful probe ended
-	lastTook    time.Duration // how long it took
+	running  chan Result   // of the probe that has not returned yet, or nil
+	lastTook time.Duration // by the last successful probe
+	timedOut bool          // the last probe took all its time, while the agent ran
 }
 
 // attempt is a probe with its result.
@@ -72,7 +72,6 @@ func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool)
 
 	c.recordMetrics(a.Result, a.took)
 	if succeeded(a.Status) {
-		p.lastSuccess = time.Now()
 		p.lastTook = a.took
 	}
 	c.listener.probed(a.Status)
@@ -90,7 +89,10 @@ func (p *prober) try(ctx context.Context) attempt {
 	defer watch.stop()
 
 	res := p.result(ctx, watch)
-	return attempt{Result: res, start: start, took: time.Since(start), paused: watch.sawPause()}
+	a := attempt{Result: res, start: start, took: time.Since(start), paused: watch.sawPause()}
+	p.timedOut = a.took >= timeout && !a.paused
+
+	return a
 }
 
 // result starts a probe as soon as the last one has ended, and waits for it.
@@ -144,13 +146,11 @@ func (p *prober) timeout(now time.Time) (_ time.Duration, note string) {
 	def := &p.check.def
 	timeout := timeoutOf(def, p.fallback)
 
-	// A probe that hangs must not keep a gap open.
-	if v := p.check.current(); v.unconfirmed() {
+	// A probe that hangs must not keep a gap open. But a service under load may refuse one probe, and be slow for the
+	// next. A fast check sees that often, and must not end sessions for it. So it waits for one whole timeout first.
+	mayCut := p.timedOut || !def.IsFast()
+	if v := p.check.current(); v.unconfirmed() && mayCut {
 		left := max(0, v.gapSince.Add(maxGap).Sub(now)) + max(quickRetry, 2*p.lastTook)
-		if def.IsFast() {
-			// A service under load may refuse one probe, and be slow for the next. That must not end its sessions.
-			left = max(left, p.lastSuccess.Add(timeout).Sub(now))
-		}
 		if left < timeout {
 			return left.Round(time.Millisecond), fmt.Sprintf(" (the check has failed for %v)", maxGap)
 		}
