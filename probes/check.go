@@ -180,7 +180,7 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	case s == c.reported && res.Condition == c.reportedAs:
 	case c.state.unconfirmed():
 		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
-	case s == c.reported && res.Condition == health.Late:
+	case res.Condition == health.Late && (s == c.reported || c.reported == ""):
 		c.log.Warn("check is late: its probe takes much longer than usual", "usual", c.lateness.usual().Round(time.Millisecond))
 	case s == c.reported && c.reportedAs == health.Late:
 		c.log.Info("check is no longer late")

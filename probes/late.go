@@ -1,6 +1,7 @@
 package probes
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -61,6 +62,17 @@ func (l *lateness) usual() time.Duration {
 	return sorted[(len(sorted)-1)/2]
 }
 
+// roughlyUsual returns the usual duration for the next process of the agent, or 0 if there is none. It is coarse, because
+// each change costs a write.
+func (l *lateness) roughlyUsual() time.Duration {
+	if len(l.durations) == 0 {
+		return 0
+	}
+
+	const step = 500 * time.Millisecond
+	return max(step, l.usual().Round(step))
+}
+
 // probed notes the end of a probe. status is that of the check afterwards.
 func (l *lateness) probed(a attempt, status catalog.Status, now time.Time) {
 	if succeeded(a.Status) && !a.paused {
@@ -96,6 +108,6 @@ func (c *check) stillWaiting(waited time.Duration) {
 
 	now := time.Now()
 	if c.lateness.waiting(waited, now) {
-		c.reportOrLog("", c.output, now)
+		c.reportOrLog("", cmp.Or(c.output, "no answer since the agent started"), now)
 	}
 }

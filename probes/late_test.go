@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // changesOf runs an HTTP check for a time. It returns each change of its status or condition, as "SECONDS:WHAT".
@@ -180,6 +181,8 @@ func TestFastCheckAcrossARestart(t *testing.T) {
 		want          catalog.Condition // of a passing check
 	}{
 		{"a slow reply confirms no error", scripted("PPCCCCC"), takes(time.Second), ""},
+		{"a hang is late", takes(0), takes(time.Hour), health.Late},
+		{"an endpoint that always takes 2 s is not", takes(2 * time.Second), takes(2 * time.Second), ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			o := &recorder{}

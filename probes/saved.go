@@ -34,12 +34,13 @@ type savedCheck struct {
 	Held      bool           `json:",omitempty"`
 	Output    string         `json:",omitempty"` // of the last heartbeat; TTL checks only
 	Socket    socketID       `json:",omitempty"` // checks of tags only
+	Usual     time.Duration  `json:",omitempty"` // of a probe, roughly; fast checks only
 }
 
 func (p *savedCheck) equal(q *savedCheck) bool {
 	return p.Probe == q.Probe && p.Status == q.Status && p.Earned == q.Earned && p.Successes == q.Successes && p.Failures == q.Failures &&
 		p.Succeeded == q.Succeeded && slices.Equal(p.Turns, q.Turns) && slices.Equal(p.Gaps, q.Gaps) && p.GapSince.Equal(q.GapSince) &&
-		p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output && p.Socket == q.Socket
+		p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output && p.Socket == q.Socket && p.Usual == q.Usual
 }
 
 // savedHeartbeat holds the deadline of a TTL check. Its field names are JSON keys on disk.
@@ -59,6 +60,10 @@ func (c *check) restore(status catalog.Status) {
 	c.succeeded = p.Succeeded
 	c.ttl.output = p.Output
 	c.socket.id = p.Socket
+	if p.Usual > 0 {
+		c.lateness.durations = []time.Duration{p.Usual}
+	}
+
 	// The caller may not have taken the status of a gap.
 	if p.Status == status || !p.GapSince.IsZero() && p.Earned == status {
 		c.state.undamped, c.state.successes, c.state.failures = p.Earned, p.Successes, p.Failures
@@ -77,7 +82,7 @@ func (c *check) save() {
 		// Counts above the thresholds have no effect. Capping them avoids a write per probe.
 		Successes: min(v.successes, c.thresholds.successes), Failures: min(v.failures, max(c.thresholds.criticals, c.thresholds.warnings)),
 		Turns: v.flaps.transitions, Gaps: v.flaps.gaps, GapSince: v.gapSince, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
-		Socket: c.socket.id,
+		Socket: c.socket.id, Usual: c.lateness.roughlyUsual(),
 	}
 	if !p.equal(&c.saved) {
 		c.saved = p
