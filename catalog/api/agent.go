@@ -192,6 +192,8 @@ type CheckStanding struct {
 	// Listener says whether the target's listening socket is watched: "watched", "closed", "hidden", "remote",
 	// "unavailable" or "off". It is empty if that is not known yet, or if the check has no such socket.
 	Listener string
+	// Late says that a probe is overdue. Status and Output are those of the last probe that ended.
+	Late bool `json:",omitempty"`
 }
 
 // CheckTransition is one change of a check's status.

@@ -330,7 +330,8 @@ func TestAgentCheckStates(t *testing.T) {
 		a.set(nil, []*catalog.Check{
 			{ID: "gone", Status: catalog.Passing}, // deregistered while the list is built
 			{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
-			{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
+			{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n",
+				Condition: "late"},
 		})
 		a.states = map[string]catalog.CheckState{
 			"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
@@ -355,6 +356,9 @@ func TestAgentCheckStates(t *testing.T) {
 		if w.Status != "critical" || w.Age != "1m30s" || w.Output != "refused" || w.Type != "http" || w.Interval != "10s" ||
 			w.ServiceID != "web1" || w.ServiceName != "web" || w.Name != "web's" || w.Notes != "n" || w.Next == nil || !w.Next.Equal(next) || w.LastHour != 2 {
 			t.Errorf("web is %+v", w)
+		}
+		if p.Late || !w.Late {
+			t.Errorf("late: plain %v and web %v, want only web", p.Late, w.Late)
 		}
 		if w.NextIn != "30s" {
 			t.Errorf("next in %q", w.NextIn)

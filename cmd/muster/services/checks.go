@@ -85,9 +85,13 @@ func checkRows(checks []api.CheckStanding) [][]string {
 }
 
 // outputSummary returns the first line of a check's output or, if it has none, of its notes. A probe's line that is
-// too long keeps its cause.
+// too long keeps its cause. A late check says so instead, because its last output looks healthy.
 func outputSummary(k *api.CheckStanding) string {
 	const width = 100
+
+	if k.Late {
+		return "late: a recent probe has taken much longer than usual"
+	}
 
 	text := cmp.Or(strings.TrimSpace(k.Output), strings.TrimSpace(k.Notes))
 	line, _, _ := strings.Cut(terminal.Printable(text), "\n")

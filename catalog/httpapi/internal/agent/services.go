@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
 	"muster/catalog/httpapi/internal/endpoint"
@@ -252,7 +253,7 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 	out := api.CheckStanding{
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
-		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener),
+		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener), Late: health.IsLate(c),
 	}
 	if !next.IsZero() {
 		out.Next, out.NextIn = &next, roundDuration(next.Sub(now))
