@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/godbus/dbus/v5"
 
@@ -24,9 +25,15 @@ const (
 	serviceName = "org.freedesktop.systemd1.Service"
 )
 
-// probeOSService returns a probe that asks systemd for the state of a unit. It uses the D-Bus socket and starts no
+// openOSService prepares a check that asks systemd for the state of a unit. It uses the D-Bus socket and starts no
 // program.
-func probeOSService(socket string) probe {
+func openOSService(socket string) opener {
+	return func(*catalog.CheckDefinition, *egress) (probe, func()) {
+		return probeOSService(socket, &crashLoop{}), func() {}
+	}
+}
+
+func probeOSService(socket string, loop *crashLoop) probe {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		unit := withUnitType(def.OSService)
 		what := "unit " + unit
@@ -44,8 +51,40 @@ func probeOSService(socket string) probe {
 		if err != nil {
 			return errorResult(ctx, what, err)
 		}
-		return Result{Status: state.status(), Output: what + ": " + state.String()}
+
+		res := Result{Status: state.status(), Output: what + ": " + state.String()}
+		if loop.observe(state.restarts, time.Now()) {
+			res.Status = catalog.Critical
+			res.Output += fmt.Sprintf(". It keeps crashing, and must run for %v", steadyRun)
+		}
+		return res
 	}
+}
+
+// steadyRun is how long a service must run between two automatic restarts to be in no crash loop.
+const steadyRun = 10 * time.Second
+
+// crashLoop finds a service that crashes soon after each start.
+//
+// By default, systemd calls a service active as soon as it has a process, and restarts it after 100 ms. One that dies
+// after 2 s is then active at 19 probes of 20. Only its count of restarts shows the loop.
+type crashLoop struct {
+	restarts uint32
+	changed  time.Time // when a probe last saw another count
+	looping  bool      // the runs before that were short
+}
+
+// observe notes the count of automatic restarts, and reports whether the service is in a loop.
+func (l *crashLoop) observe(restarts uint32, now time.Time) bool {
+	switch {
+	case restarts < l.restarts: // somebody has started it anew
+		*l = crashLoop{restarts: restarts}
+	case restarts > l.restarts:
+		meanRun := now.Sub(l.changed) / time.Duration(restarts-l.restarts)
+		*l = crashLoop{restarts: restarts, changed: now, looping: meanRun < steadyRun}
+	}
+
+	return l.looping && now.Sub(l.changed) < steadyRun
 }
 
 // withUnitType adds ".service" to a name that does not end in a type of unit, such as "cron" or "php8.2-fpm".
@@ -60,7 +99,7 @@ func withUnitType(name string) string {
 // unitState is what systemd says about a unit.
 type unitState struct {
 	load, active, sub string // LoadState, ActiveState and SubState
-	restarts          uint32 // automatic ones since somebody started it; read only while a service is activating
+	restarts          uint32 // automatic ones since somebody started it; services only
 }
 
 func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
@@ -93,7 +132,7 @@ func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, e
 		*p.into = text
 	}
 
-	if s.active == "activating" && strings.HasSuffix(unit, ".service") {
+	if strings.HasSuffix(unit, ".service") {
 		s.restarts, err = queryRestarts(ctx, object)
 	}
 	return s, err
@@ -114,9 +153,9 @@ func queryRestarts(ctx context.Context, service dbus.BusObject) (restarts uint32
 // serve.
 //
 // systemd also says "activating" while it waits to restart a unit, and during that start. A unit that crashes at each
-// start is in no other state, so a warning would keep it in DNS forever.
+// start may be in no other state, so a warning would keep it in DNS forever.
 func (s unitState) status() catalog.Status {
-	if strings.HasPrefix(s.sub, "auto-restart") || s.restarts > 0 {
+	if strings.HasPrefix(s.sub, "auto-restart") || (s.active == "activating" && s.restarts > 0) {
 		return catalog.Critical
 	}
 

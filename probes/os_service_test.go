@@ -144,7 +144,7 @@ func TestOSService(t *testing.T) {
 		{"no bus at all", serveBus(t, answersUnix("HTTP/1.1 200 OK\r\n\r\n")), "nginx", longTimeout, catalog.Critical, "D-Bus"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			res := runProbe(t, stateless(probeOSService(c.bus)), catalog.CheckDefinition{OSService: c.unit}, c.timeout)
+			res := runProbe(t, openOSService(c.bus), catalog.CheckDefinition{OSService: c.unit}, c.timeout)
 			if res.Status != c.status || !strings.Contains(res.Output, c.want) {
 				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, c.status, c.want)
 			}
@@ -186,8 +186,47 @@ func TestOSServiceWithRealBus(t *testing.T) {
 		}
 		return err == nil
 	})
-	res := runProbe(t, stateless(probeOSService(socket)), catalog.CheckDefinition{OSService: "x"}, longTimeout)
+	res := runProbe(t, openOSService(socket), catalog.CheckDefinition{OSService: "x"}, longTimeout)
 	if res.Status != catalog.Critical || !strings.Contains(res.Output, "systemd: ") || !strings.Contains(res.Output, "org.freedesktop.systemd1") {
+		t.Errorf("got %s %q", res.Status, res.Output)
+	}
+}
+
+func TestCrashLoop(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		interval time.Duration
+		restarts []uint32 // at each probe
+		want     string   // L for a loop
+	}{
+		{"one crash", time.Second, []uint32{0, 1, 1}, "..."},
+		{"crashes before the first probe", time.Second, []uint32{500, 500}, ".."},
+		{"rare crashes", 5 * time.Second, []uint32{0, 1, 1, 1, 2}, "....."},
+		{"rare crashes between rare probes", time.Minute, []uint32{0, 2, 4}, "..."},
+		{"a loop, until it runs for 10 s", 4 * time.Second, []uint32{0, 1, 2, 2, 2, 2}, "..LLL."},
+		{"a loop between rare probes", time.Minute, []uint32{30, 60, 90, 90}, ".LL."},
+		{"a start by hand ends it", time.Second, []uint32{1, 2, 0}, ".L."},
+	} {
+		var loop crashLoop
+		now := time.Now()
+
+		got := ""
+		for _, restarts := range c.restarts {
+			got += map[bool]string{false: ".", true: "L"}[loop.observe(restarts, now)]
+			now = now.Add(c.interval)
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestActiveUnitInACrashLoopIsCritical(t *testing.T) {
+	bus := serveBus(t, systemd(map[string]unitState{"app.service": {"loaded", "active", "running", 1000}}))
+	loop := &crashLoop{restarts: 1, changed: time.Now()}
+
+	res := runProbe(t, stateless(probeOSService(bus, loop)), catalog.CheckDefinition{OSService: "app"}, longTimeout)
+	if res.Status != catalog.Critical || !strings.Contains(res.Output, "keeps crashing") {
 		t.Errorf("got %s %q", res.Status, res.Output)
 	}
 }

@@ -54,7 +54,7 @@ func kinds() map[catalog.Kind]runFunc {
 		catalog.KindDNS:       periodic(10*time.Second, openDNS),
 		catalog.KindICMP:      periodic(time.Second, openICMP),
 		catalog.KindScript:    runScript,
-		catalog.KindOSService: periodic(10*time.Second, stateless(probeOSService(systemBus))),
+		catalog.KindOSService: periodic(10*time.Second, openOSService(systemBus)),
 		catalog.KindFile:      periodic(10*time.Second, openFile),
 		catalog.KindTTL:       runTTL,
 		catalog.KindAlias:     runAlias,
