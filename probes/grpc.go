@@ -37,7 +37,9 @@ func openGRPC(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 
 // newGRPC returns a client for one probe. It ignores proxy variables and service configs. gRPC flattens dial errors to
 // text, so one that says nothing about the target is also stored in ownErr.
-func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, ownErr *atomic.Pointer[error]) (*grpc.ClientConn, error) {
+func newGRPC(
+	ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, ownErr *atomic.Pointer[error],
+) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
 		cfg, err := tlsConfig(def)

@@ -33,6 +33,9 @@ func (r lateRule) drops(i Instance) bool {
 	return r.dropStandBys
 }
 
+// MayDropLate reports whether an instance may have the verdict [Overdue]. It is false if none is late.
+func (s Service) MayDropLate() bool { return s.late.dropActive || s.late.dropStandBys }
+
 // surveyLate returns the rule for a name. s has all other rules already.
 func (s Service) surveyLate(instances []Group) lateRule {
 	best := math.MaxInt

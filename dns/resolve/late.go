@@ -43,6 +43,10 @@ func (l *lookup) readsStaleCopy() bool {
 // needsLate reports whether a late instance has a kind of address that no prompt one replaces. For example, the only
 // instance with IPv4 is late. Without it, the name would have no A record.
 func (l *lookup) needsLate(entries []catalog.Entry, facts []health.Group, service health.Service) bool {
+	if !service.MayDropLate() {
+		return false
+	}
+
 	bestOf := func(verdict health.Verdict) bestPriorities {
 		best := noAddresses
 		for n := range facts {
@@ -54,10 +58,6 @@ func (l *lookup) needsLate(entries []catalog.Entry, facts []health.Group, servic
 	}
 
 	late := bestOf(health.Overdue)
-	if late == noAddresses {
-		return false
-	}
-
 	prompt := bestOf(health.Healthy)
 	return late.v4 < prompt.v4 || late.v6 < prompt.v6 || late.anyKind < prompt.anyKind
 }

@@ -96,7 +96,8 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Forwarding: httpapi.Forwarding{Datacenters: a.remoteViews},
 		Zones:      &apibackend.ZoneSigner{Config: a.config}, RecordText: update.Text, Readiness: a.node,
 		UnusedSettings: a.cfgFiles.UnusedSettings,
-		Metrics:        a.metrics.HTTP, MetricsHandler: a.metrics.Handler, Series: a.metrics, Logs: a.logs, Logger: a.logs.With("component", "http"),
+		Metrics:        a.metrics.HTTP, MetricsHandler: a.metrics.Handler, Series: a.metrics,
+		Logs: a.logs, Logger: a.logs.With("component", "http"),
 	}
 	if a.dns != nil {
 		deps.Readiness = dnsbackend.Readiness{Node: a.node, DNS: a.dns.Handler}

@@ -151,7 +151,8 @@ func (b *builder) keepingEnrolment(o LoadOptions, files *Files, dataDir string) 
 	b = builderOf(o, files.including(saved))
 	b.enrolment = saved
 	b.warn(fmt.Sprintf("%s: is missing or incomplete, so this enrolled host uses the copy in %s instead. "+
-		"Run `sudo muster enroll -restore`, and make your tools spare the file and the directory tokens", saved.path, filepath.Join(dataDir, EnrolmentCopy)))
+		"Run `sudo muster enroll -restore`, and make your tools spare the file and the directory tokens",
+		saved.path, filepath.Join(dataDir, EnrolmentCopy)))
 	return b
 }
 
