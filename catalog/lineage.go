@@ -71,6 +71,7 @@ import (
 //
 // Level 8 adds:
 //   - the condition of a check whose probe is overdue, which the zone serial follows
+//   - forgotten deletions of keys leave a floor for each folder; no floor falls after a restore
 const Level = 8
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -152,6 +153,9 @@ const LevelPaths = 7
 
 // LevelLate is the level that adds the condition of a check whose probe is overdue.
 const LevelLate = 8
+
+// LevelFloors is the level from which a forgotten deletion moves only the indexes of its own folder.
+const LevelFloors = 8
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

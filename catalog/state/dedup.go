@@ -100,9 +100,19 @@ func (t *tx) evictOutcomes() {
 			return
 		}
 		remove(t, &t.dedup, oldest)
-		put(t, &t.versions, &version{Resource: resOnceFloor, Index: oldest.Index})
+		t.raiseOnceFloor(oldest.Index)
 		t.dedupBytes -= oldest.cost()
 	}
+}
+
+// raiseOnceFloor records that the outcomes up to an index are forgotten. A restore has already forgotten newer ones than
+// those in its snapshot.
+func (t *tx) raiseOnceFloor(index uint64) {
+	floor := t.version(resOnceFloor)
+	if t.level >= catalog.LevelFloors && floor != nil && floor.Index > index {
+		return
+	}
+	put(t, &t.versions, &version{Resource: resOnceFloor, Index: index})
 }
 
 // cost is an upper bound of an outcome's memory. It ignores the length of Data, which may be encoded differently after

@@ -219,6 +219,23 @@ func TestOnceComesTooLate(t *testing.T) {
 	at(span+32, write(9, span+30), nil)
 }
 
+// The outcomes in a restored snapshot expire later. A retry from before the restore is then still too late.
+func TestOnceFloorStaysAfterARestore(t *testing.T) {
+	const restored = 2 * DedupWindow
+	write := &command.SetKey{Key: []byte("k")}
+	s := newAtLevel(t, catalog.LevelFloors)
+	apply(t, s, once(1, write))
+	if err := s.RestoreAt(bytes.NewReader(persistedBytes(t, s)), restored); err != nil {
+		t.Fatal(err)
+	}
+	apply(t, s, once(2, write))
+
+	_, err := s.Apply(s.Applied()+1, &command.Once{ID: [16]byte{3}, Origin: restored - 1, Command: write})
+	if !errors.Is(err, command.ErrTooLate) {
+		t.Errorf("the retry got %v, want %v", err, command.ErrTooLate)
+	}
+}
+
 func TestOnceOnTheWire(t *testing.T) {
 	c := &command.Once{ID: [16]byte{1, 2, 0xff}, Command: &command.Batch{Commands: []command.Command{&command.SetKey{Key: []byte("k")}, &command.Deregister{Node: "n"}}}}
 	data, err := command.Encode(c)

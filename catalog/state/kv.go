@@ -11,10 +11,6 @@ import (
 	"muster/catalog/health"
 )
 
-// maxTombstones bounds how many deleted keys are remembered. Older tombstones are dropped, and the newest dropped one
-// becomes a floor for the index of every prefix.
-const maxTombstones = 8192
-
 func applySetKey(t *tx, c *command.SetKey) (command.Result, error) {
 	key := string(c.Key)
 	switch {
@@ -110,13 +106,7 @@ func (t *tx) removeKey(p *catalog.Pair) {
 	remove(t, &t.keys, p)
 	t.noteLock(p.Session)
 	put(t, &t.tombstones, &tombstone{Key: p.Key, Index: t.index})
-	for t.tombstones.len() > maxTombstones {
-		for oldest := range t.tombstones.rows(tombstonesByAge, nil) {
-			remove(t, &t.tombstones, oldest)
-			put(t, &t.versions, &version{Resource: resTombstoneFloor, Index: oldest.Index})
-			break
-		}
-	}
+	t.trimTombstones()
 }
 
 // Pair returns a key's pair, or nil. A deleted key keeps the index of its deletion.
@@ -130,13 +120,13 @@ func (s *Snapshot) Pair(key string) (*catalog.Pair, QueryIndex) {
 	if g := tablesOf(s).tombstone(key); g != nil {
 		m.Index = g.Index
 	}
-	m.Index = max(m.Index, s.versionIndex(resTombstoneFloor))
+	m.Index = max(m.Index, s.floorOfKey(key))
 	return nil, m
 }
 
 // Pairs returns every pair whose key starts with prefix, sorted by key.
 func (s *Snapshot) Pairs(prefix string) ([]*catalog.Pair, QueryIndex) {
-	m := QueryIndex{Index: max(1, s.versionIndex(resTombstoneFloor)), Changed: s.watch(watchPairs(prefix))}
+	m := QueryIndex{Index: max(1, s.floorOfPrefix(prefix)), Changed: s.watch(watchPairs(prefix))}
 	var out []*catalog.Pair
 	for p := range tablesOf(s).keys.rows(byID, pairsBelow(prefix)) {
 		m.Index = max(m.Index, p.ModifyIndex)

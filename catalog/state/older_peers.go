@@ -112,3 +112,12 @@ func hashLogin(h *hasher, t *acl.Token) uint64 {
 	}
 	return h.binary(recordToken, t.AccessorID+"\x00"+t.AuthMethod+"\x00"+t.Workload)
 }
+
+// trimTombstonesSingly is the rule below catalog.LevelFloors. Each deletion moves the one floor of all keys.
+func (t *tx) trimTombstonesSingly() {
+	for t.tombstones.len() > maxTombstones {
+		oldest := t.tombstones.first(tombstonesByAge, nil)
+		remove(t, &t.tombstones, oldest)
+		put(t, &t.versions, &version{Resource: resTombstoneFloor, Index: oldest.Index})
+	}
+}

@@ -186,7 +186,7 @@ const (
 	resChecks         = "checks"       // any check row
 	resNodeGone       = "gone/node"    // last removal of a node
 	resServiceGone    = "gone/service" // last removal of a service's last instance
-	resTombstoneFloor = "gone/key"     // newest deletion whose tombstone was dropped
+	resTombstoneFloor = "gone/key"     // newest deletion whose tombstone was dropped; see kv_floors.go
 	resOnceFloor      = "gone/once"    // newest outcome of a Once that was dropped
 	resBrakes         = "brakes"       // any brake
 	resEvents         = "events"       // any event
