@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
@@ -151,6 +152,8 @@ const (
 	saveInterval = 5 * time.Second
 	// saveShare limits saving to 1/saveShare of the time, which matters for large copies that keep changing.
 	saveShare = 400
+	// maxSavePause limits what a crash loses on a disk that stays slow.
+	maxSavePause = 10 * time.Minute
 	// coordinateSaveInterval applies when only coordinates changed. In a large cluster some always do.
 	coordinateSaveInterval = 2 * time.Minute
 	seenInterval           = 30 * time.Second
@@ -195,6 +198,7 @@ func (s *saver) seenPath() string { return s.path + ".seen" }
 
 // run saves periodically until ctx ends.
 func (s *saver) run(ctx context.Context) {
+	pace := wait.Pace{Factor: saveShare, Max: maxSavePause}
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
 	for {
@@ -207,8 +211,12 @@ func (s *saver) run(ctx context.Context) {
 		if began.Before(s.next) && !s.headerChanged() {
 			continue
 		}
+
+		before := s.saved
 		s.save(false)
-		s.next = began.Add(saveShare * time.Since(began))
+		if s.saved != before || s.failing { // only the rows are costly
+			s.next = began.Add(pace.After(time.Since(began)))
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ const (
 	// minScanPause is the least time between two scans for omissions. The pause is also scanPauseFactor times as long
 	// as the last scan, so that a large zone costs at most 1 % of a processor.
 	minScanPause, scanPauseFactor = 5 * time.Second, 100
+	maxScanPause                  = 10 * time.Minute
 	// maxOmissions limits the omissions of each kind that are kept.
 	maxOmissions = 20
 )
@@ -38,6 +39,7 @@ func (s *Server) Omissions() Omissions {
 func (s *Server) scanOmissions(ctx context.Context) {
 	var lastSet *zones
 	var lastSerial uint32
+	pace := wait.Pace{Factor: scanPauseFactor, Max: maxScanPause}
 	for pause := minScanPause; wait.Sleep(ctx, pause) == nil; {
 		set, snap, began := s.current.Load(), s.State.Snapshot(), time.Now()
 		serial, ok := snap.ZoneSerial()
@@ -53,7 +55,7 @@ func (s *Server) scanOmissions(ctx context.Context) {
 			s.Logger.Warn("zone transfers leave out records; muster doctor lists them", "first", found.Records[0].String())
 		}
 		s.omissions.Store(&found)
-		pause = max(minScanPause, scanPauseFactor*time.Since(began))
+		pause = max(minScanPause, pace.After(time.Since(began)))
 	}
 }
 
