@@ -36,6 +36,18 @@ func sample(t testing.TB) *state.State {
 	return s
 }
 
+// withService returns a state at index 1000 that has one instance, and no key.
+func withService(t testing.TB, name string) *state.State {
+	t.Helper()
+	s := state.New()
+	s.Advance(999)
+	apply(t, s, &command.Register{
+		Node:     catalog.Node{Name: "n1", Address: "10.0.0.1"},
+		Instance: &catalog.Instance{ID: name, Name: name, Weights: catalog.DefaultWeights},
+	})
+	return s
+}
+
 // apply applies a command at the next index.
 func apply(t testing.TB, s *state.State, c command.Command) {
 	t.Helper()

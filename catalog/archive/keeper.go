@@ -28,7 +28,7 @@ type KeeperConfig struct {
 	Retain int
 	// Snapshot returns the state.
 	Snapshot func() *state.Snapshot
-	// Leading reports whether this agent is the leader. Only the leader writes snapshots.
+	// Leading reports whether this agent is the leader, and has applied its log. Only then does it write snapshots.
 	Leading func() bool
 	// About returns the snapshot's metadata. The Keeper sets Created.
 	About func() About
@@ -56,8 +56,8 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	return &Keeper{cfg}, nil
 }
 
-// Run writes snapshots until ctx ends. The first is due one interval after the newest existing file, so frequent
-// restarts do not prevent snapshots.
+// Run writes snapshots until ctx ends. The first is due one interval after the newest existing file, so restarts
+// neither prevent snapshots nor add any. A snapshot stays due until this agent leads.
 func (k *Keeper) Run(ctx context.Context) {
 	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
@@ -67,6 +67,13 @@ func (k *Keeper) Run(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
+
+		if !k.cfg.Leading() {
+			k.cfg.Failed(false)
+			timer.Reset(leaderPoll)
+			continue
+		}
+
 		pause := k.cfg.Interval
 		err := k.runOnce(ctx)
 		k.cfg.Failed(err != nil)
@@ -81,11 +88,14 @@ func (k *Keeper) Run(ctx context.Context) {
 // retryAfter is how long to wait after a failure, unless the interval is shorter.
 const retryAfter = 5 * time.Minute
 
+// leaderPoll is how often an agent with a due snapshot checks whether it leads.
+const leaderPoll = time.Second
+
 // firstDelay returns the time until the first snapshot.
 func (k *Keeper) firstDelay() time.Duration {
 	files, err := listPeriodic(k.cfg.Dir, 0)
-	if err != nil { // the first attempt hits the same error and logs it
-		return k.cfg.Interval
+	if err != nil || len(files) == 0 { // the first attempt hits the same error and logs it
+		return 0
 	}
 
 	// A date in the future must not delay snapshots at each restart.
@@ -99,9 +109,6 @@ func (k *Keeper) firstDelay() time.Duration {
 
 // runOnce writes a snapshot if one is needed, and then deletes the surplus.
 func (k *Keeper) runOnce(ctx context.Context) error {
-	if !k.cfg.Leading() {
-		return nil
-	}
 	if err := atomicfile.Dir(k.cfg.Dir); err != nil { // it may have been deleted
 		return err
 	}
@@ -124,7 +131,7 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	protected, err := k.newestWithMoreData(m)
+	protected, err := k.newestWithMoreData(extentOf(snap))
 	if err != nil {
 		return err
 	}
@@ -136,21 +143,22 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 	return k.prune(file, protected)
 }
 
-// newestWithMoreData returns the newest snapshot that has data which m lacks, or nil.
-func (k *Keeper) newestWithMoreData(m Meta) (*periodicFile, error) {
-	files, err := listPeriodic(k.cfg.Dir, m.Index)
+// newestWithMoreData returns the newest snapshot that has data which made lacks, or nil.
+func (k *Keeper) newestWithMoreData(made extent) (*periodicFile, error) {
+	files, err := listPeriodic(k.cfg.Dir, made.index)
 	if err != nil {
 		return nil, err
 	}
 
 	// The last snapshot of a lost cluster is worth most. Its first ones may have an index that this cluster has passed,
 	// and they too have more data than an empty cluster.
-	beyond := slices.DeleteFunc(slices.Clone(files), func(f periodicFile) bool { return f.index <= m.Index })
+	beyond := slices.DeleteFunc(slices.Clone(files), func(f periodicFile) bool { return f.index <= made.index })
 	files = slices.Concat(files[len(beyond):], beyond)
 
 	for _, f := range slices.Backward(files) {
-		old, err := metaOf(filepath.Join(k.cfg.Dir, f.name()))
-		if err == nil && m.losesDataOf(old) {
+		path := filepath.Join(k.cfg.Dir, f.name())
+		old, err := metaOf(path)
+		if err == nil && made.losesDataOf(old, path) {
 			return &f, nil
 		}
 	}

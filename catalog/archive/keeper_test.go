@@ -28,6 +28,7 @@ type keeperFixture struct {
 	state   *state.State
 	leading atomic.Bool
 	failing atomic.Bool
+	elected time.Time // the agent does not lead before it
 	retain  int
 	log     lockedBuffer
 	stop    context.CancelFunc
@@ -56,7 +57,7 @@ func (k *keeperFixture) run() {
 	k.Helper()
 	keeper, err := NewKeeper(KeeperConfig{
 		Dir: k.dir, Interval: time.Hour, Retain: k.retain, Snapshot: k.state.Snapshot,
-		Leading: k.leading.Load, About: func() About { return About{Node: "n1"} }, Failed: k.failing.Store,
+		Leading: k.leads, About: func() About { return About{Node: "n1"} }, Failed: k.failing.Store,
 		Logger: slog.New(slog.NewTextHandler(&k.log, nil)),
 	})
 	if err != nil {
@@ -67,6 +68,8 @@ func (k *keeperFixture) run() {
 	go func() { defer close(done); keeper.Run(ctx) }()
 	k.stop = func() { cancel(); <-done }
 }
+
+func (k *keeperFixture) leads() bool { return k.leading.Load() && !time.Now().Before(k.elected) }
 
 // expect advances time and then compares the directory's content.
 func (k *keeperFixture) expect(what string, pass time.Duration, want ...string) {
@@ -89,11 +92,11 @@ func (k *keeperFixture) expect(what string, pass time.Duration, want ...string) 
 	}
 }
 
-// inBubble runs a test that begins at midnight of 1 January 2000.
+// inBubble runs a test that begins at midnight of 1 January 2000. The agent leads from one o'clock on.
 func inBubble(t *testing.T, test func(k *keeperFixture)) {
 	dir := filepath.Join(t.TempDir(), "a", "snapshots")
 	synctest.Test(t, func(t *testing.T) {
-		k := &keeperFixture{T: t, dir: dir, state: sample(t), retain: 2}
+		k := &keeperFixture{T: t, dir: dir, state: sample(t), retain: 2, elected: time.Now().Add(time.Hour)}
 		k.leading.Store(true)
 		k.run()
 		defer func() { k.stop() }()
@@ -128,7 +131,7 @@ func TestKeeperKeepsTheNewest(t *testing.T) {
 		k.leading.Store(false)
 		k.expect("not leading", 5*time.Hour, with("muster-6-20000101T010000Z.snap", "muster-7-20000101T030000Z.snap")...)
 		k.leading.Store(true)
-		k.expect("the third", time.Hour, with("muster-7-20000101T030000Z.snap", "muster-8-20000101T090000Z.snap")...)
+		k.expect("the third has stayed due", time.Second, with("muster-7-20000101T030000Z.snap", "muster-8-20000101T080001Z.snap")...)
 	})
 }
 
@@ -336,5 +339,42 @@ func TestAnEmptyClusterKeepsTheLastSnapshotOfALostOne(t *testing.T) {
 		}
 		k.expect("the new cluster has passed the index of the first", 0,
 			"muster-101-20000101T020000Z.snap", "muster-11-20000101T040000Z.snap", "muster-12-20000101T050000Z.snap")
+	})
+}
+
+// The server never runs for a whole interval, and leads three seconds after each start.
+func TestKeeperOfAServerWithShortRuns(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		restart := func(down time.Duration) {
+			k.stop()
+			k.change()
+			time.Sleep(down)
+			k.elected = time.Now().Add(3 * time.Second)
+			k.run()
+		}
+
+		restart(0)
+		k.expect("the first", time.Minute, "muster-7-20000101T000003Z.snap")
+		restart(time.Minute)
+		k.expect("a restart adds none", time.Minute, "muster-7-20000101T000003Z.snap")
+		restart(10 * time.Hour)
+		k.expect("one was due", time.Minute, "muster-7-20000101T000003Z.snap", "muster-9-20000101T100303Z.snap")
+	})
+}
+
+func TestKeeperOfAnEmptiedCluster(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		k.expect("the full one", time.Hour, "muster-6-20000101T010000Z.snap")
+
+		k.stop()
+		k.state = withService(k, "consul")
+		k.run()
+		for range 4 {
+			k.state.Advance(k.state.Applied() + 1)
+			time.Sleep(time.Hour)
+			synctest.Wait()
+		}
+		k.expect("the full one stays", 0,
+			"muster-6-20000101T010000Z.snap", "muster-1003-20000101T040000Z.snap", "muster-1004-20000101T050000Z.snap")
 	})
 }

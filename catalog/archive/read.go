@@ -27,12 +27,12 @@ func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
 
 // verifyForSaving is [Verify], but accepts the rows of a later release if the archive's checksums match. So backups
 // continue on hosts that are upgraded after the servers.
-func verifyForSaving(r io.Reader) (Meta, error) {
+func verifyForSaving(r io.Reader, visit func(state.Row)) (Meta, error) {
 	m, st, err := Open(r)
 	if err != nil {
 		return Meta{}, err
 	}
-	if _, err := verifyState(m, st, nil); !errors.Is(err, state.ErrUnknownKind) {
+	if _, err := verifyState(m, st, visit); !errors.Is(err, state.ErrUnknownKind) {
 		return m, err
 	}
 	if _, err := io.Copy(io.Discard, st); err != nil {

@@ -114,10 +114,11 @@ func (t *hashingWriter) text() string { return fmt.Sprintf("%x", t.sum.Sum(nil))
 // it.
 func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
 	err = atomicfile.ReplaceBy(path, func(w io.Writer) error {
-		if m, err = verifyForSaving(io.TeeReader(r, w)); err != nil {
+		var fresh extent
+		if m, fresh, err = readExtent(io.TeeReader(r, w)); err != nil {
 			return err
 		}
-		kept, err = preserveOld(path, m)
+		kept, err = preserveOld(path, fresh)
 		return err
 	})
 	if err != nil {
@@ -133,9 +134,9 @@ type Kept struct {
 }
 
 // preserveOld links the existing snapshot under another name if replacing it would lose data.
-func preserveOld(path string, m Meta) (*Kept, error) {
+func preserveOld(path string, fresh extent) (*Kept, error) {
 	old, err := metaOf(path)
-	if err != nil || !m.losesDataOf(old) {
+	if err != nil || !fresh.losesDataOf(old, path) {
 		return nil, nil // no snapshot is there, or the new one supersedes it
 	}
 	k := &Kept{old, path + "." + old.Created.Format(nameTimeLayout)}
@@ -146,18 +147,10 @@ func preserveOld(path string, m Meta) (*Kept, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s holds a snapshot to index %d, and the new one ends at %d; save it under another name: %w", path, old.Index, m.Index, err)
+		return nil, fmt.Errorf("%s holds a snapshot to index %d, and the new one ends at %d; save it under another name: %w", path, old.Index, fresh.index, err)
 	}
 	return k, nil
 }
-
-// losesDataOf reports whether m is older than other, or empty while other is not.
-func (m Meta) losesDataOf(other Meta) bool {
-	return m.Index < other.Index || m.empty() && !other.empty()
-}
-
-// empty reports whether a snapshot holds no instances and no keys.
-func (m Meta) empty() bool { return m.Counts.Instances == 0 && m.Counts.Keys == 0 }
 
 // metaOf reads the Meta of a snapshot file.
 func metaOf(path string) (Meta, error) {

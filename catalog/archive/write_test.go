@@ -139,6 +139,11 @@ func TestSaveKeepsWhatTheNewOneLacks(t *testing.T) {
 		"older":       {full, sample(t), true},
 		"empty":       {full, emptied, true},
 		"after empty": {emptied, emptied, false},
+
+		"only servers":                 {full, withService(t, "consul"), true},
+		"only servers after a service": {withService(t, "web"), withService(t, "consul"), true},
+		"only servers twice":           {withService(t, "consul"), withService(t, "consul"), false},
+		"one service is left":          {full, withService(t, "web"), false},
 	} {
 		path := filepath.Join(t.TempDir(), "a.snap")
 		old, fresh := archived(t, tc.old), archived(t, tc.fresh)

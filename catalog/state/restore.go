@@ -161,6 +161,9 @@ func (in *hashingReader) end(rows uint64) error {
 // resRestored is the resource of the last RestoreAt, which counts as a change to every key.
 const resRestored = "restored"
 
+// RestoredIndex returns the index of the last [State.RestoreAt], or 0.
+func (s *Snapshot) RestoredIndex() uint64 { return s.versionIndex(resRestored) }
+
 // RestoreAt restores an older state as a new change at a raft index that no state has reached. Rows keep their indexes,
 // but the applied index and every query index rise to index, so all blocking queries return. The state continues under
 // a new lineage. The same bytes at the same index give equal states.
@@ -238,6 +241,15 @@ func (r Row) Key() string {
 		return ""
 	}
 	return string(pair.Key)
+}
+
+// Service returns the name of the service of a [RowInstance] row, or "" for other kinds.
+func (r Row) Service() string {
+	var instance struct{ Name string }
+	if r.Kind != RowInstance || json.Unmarshal(r.body, &instance) != nil { // Inspect rejects such a row
+		return ""
+	}
+	return instance.Name
 }
 
 // Summary describes a persisted state.

@@ -91,7 +91,7 @@ var queries = map[string]func(*Snapshot) []any{
 var unfiltered = map[string][]string{
 	"sets the caller": {"As", "Omitted"},
 	"is a query index, which is not filtered": {
-		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "LineageChanged", "Version", "AwaitCommit",
+		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "RestoredIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "LineageChanged", "Version", "AwaitCommit",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
 		"Require", "HoldOwner", "OnlyPassing", "ACL", "ACLIndex", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",

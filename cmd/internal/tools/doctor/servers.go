@@ -271,7 +271,7 @@ func (f snapshotFacts) evaluate(now time.Time) []Finding {
 	case f.remote:
 		return skip("they are on another machine, in %s", f.dir)
 	case f.newest.IsZero():
-		return warn("wait for the first, "+f.interval.String()+" after the start", "there is none in %s yet", f.dir)
+		return warn("look for `periodic snapshot failed` in the agent's log", "there is none in %s yet", f.dir)
 	}
 	age := now.Sub(f.newest).Round(time.Second)
 	switch {
