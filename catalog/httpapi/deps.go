@@ -34,6 +34,7 @@ type Deps struct {
 	Admission      *admission.Control // nil: one of its own, without a limit on data
 	Registrations  Registrations
 	Agent          Agent
+	Inbox          Inbox
 	Sources        Sources                                    // may be nil
 	Operator       Operator                                   // nil on client agents
 	Enrolment      Enrolment                                  // used only on the leader
@@ -65,6 +66,7 @@ type Consensus interface {
 // The packages that call these interfaces declare and document them.
 type (
 	State         = endpoint.State
+	Inbox         = discovery.Inbox
 	Forwarding    = endpoint.Cluster
 	Datacenters   = endpoint.Datacenters
 	ReplicaStatus = catalog.ReplicaStatus
@@ -131,7 +133,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		}),
 		discovery.Routes(discovery.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.ToServer != nil, TranslateWAN: cfg.TranslateWAN,
-			State: d.State, Datacenters: d.datacenters(cfg),
+			State: d.State, Datacenters: d.datacenters(cfg), Inbox: d.Inbox,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),

@@ -72,6 +72,21 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestDroppedEventsWakeNoOtherName(t *testing.T) {
+	f := newFixture(t, nil)
+	f.do("PUT", "/v1/event/fire/quiet", "")
+	index := f.do("GET", "/v1/event/list?name=quiet", "").index()
+
+	for range catalog.MaxEvents + 2 {
+		f.do("PUT", "/v1/event/fire/busy", "")
+	}
+
+	r := f.do("GET", "/v1/event/list?name=quiet&wait=1ms&index="+index, "")
+	if r.index() != index || r.body != "[]" {
+		t.Errorf("got %s at index %s, want no events at %s", r.body, r.index(), index)
+	}
+}
+
 // A blocking read for one event name ignores events with other names.
 func TestEventsWake(t *testing.T) {
 	f := newFixture(t, nil)

@@ -22,6 +22,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/inbox"
 	"muster/catalog/pkg/testenv"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
@@ -163,6 +164,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	if adjust != nil {
 		adjust(&cfg, &deps)
 	}
+	deps.Inbox = inbox.Open(inbox.Config{Node: cfg.Node, State: f.state})
 	s, err := New(cfg, deps)
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,14 @@ func eventsTable() descriptor {
 	}
 }
 
+// An EventFunc gets an event before any reader does, with the rows at its index. It runs in the goroutine that applies
+// commands, so it must not block. The rows are valid only during the call, and must not be watched.
+type EventFunc func(e *catalog.Event, rows *Snapshot)
+
+// OnEvent sets the function that gets each event which the state applies. Events in a loaded snapshot do not reach it.
+// Call it before the first change.
+func (s *State) OnEvent(f EventFunc) { s.onEvent = f }
+
 func applyFireEvent(t *tx, c *command.FireEvent) (command.Result, error) {
 	if err := c.ValidateFields(); err != nil {
 		return command.Result{}, err
@@ -31,6 +39,10 @@ func applyFireEvent(t *tx, c *command.FireEvent) (command.Result, error) {
 	e.Compile()
 	put(t, &t.events, e)
 	t.touch(resEvents)
+	if t.onEvent != nil {
+		t.onEvent(e, &Snapshot{rows: t.tables, Index: t.index})
+	}
+
 	for t.events.len() > catalog.MaxEvents {
 		oldest := t.events.first(byID, nil)
 		remove(t, &t.events, oldest)

@@ -28,9 +28,10 @@ type State struct {
 	follower       bool // see NewFollower
 	hasher         hasher
 	digests        digestLog
-	recorder       Recorder // may be nil
-	writes         Writes   // of the entry being applied
-	unpublished    Snapshot // the rows after that entry
+	onEvent        EventFunc // may be nil
+	recorder       Recorder  // may be nil
+	writes         Writes    // of the entry being applied
+	unpublished    Snapshot  // the rows after that entry
 
 	// overlaid has the rows that an [Overlay] derived last. Each commit drops them. An agent that gets no DNS queries
 	// would otherwise keep an old version of all rows in memory.

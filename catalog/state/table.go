@@ -100,8 +100,9 @@ type tx struct {
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher
-	writes     *Writes // of the current entry; nil without a [Recorder]
-	follower   bool    // see [NewFollower]
+	writes     *Writes   // of the current entry; nil without a [Recorder]
+	onEvent    EventFunc // may be nil
+	follower   bool      // see [NewFollower]
 }
 
 // beginTx starts a batch on the current tables.
@@ -109,7 +110,10 @@ func beginTx(s *State) *tx {
 	next := *tablesOf(s.current.Load())
 	s.batch++
 	next.batch = s.batch
-	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, follower: s.follower}
+	return &tx{
+		tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher,
+		onEvent: s.onEvent, follower: s.follower,
+	}
 }
 
 // put writes a row, and queues notifications for its watchers and those of the row it replaces.

@@ -19,6 +19,7 @@ import (
 	"muster/catalog/acl/auth"
 	"muster/catalog/admission"
 	"muster/catalog/httpapi"
+	"muster/catalog/inbox"
 	"muster/catalog/local"
 	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/restartstate"
@@ -109,6 +110,7 @@ type Agent struct {
 	// The local datacenter and the remote ones.
 	node        *cluster.Node
 	role        role
+	inbox       *inbox.Inbox
 	forwarder   *rpc.Forwarder
 	tags        *cluster.Tags
 	autojoin    *autojoin.Resolver

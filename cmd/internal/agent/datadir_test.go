@@ -133,6 +133,7 @@ var keptFiles = []keptFile{
 	{pattern: "local/services/*.json"},
 	{pattern: "local/checks/*.json"},
 	{pattern: "removals", late: true},
+	{pattern: "events"},
 	// The start writes it anew.
 	{pattern: "accepted-config", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": unseen, "locked": unseen}},
 	{pattern: "gossip/members.json"},
@@ -304,6 +305,7 @@ func writtenDirs(t *testing.T) (written []writtenDir) {
 		}
 		a.resolves("of the other datacenter", "s1.node.dc2.consul", "127.0.0.1")
 	}
+	dc1.by["s1"].mustPut("/v1/event/fire/deploy", "")
 	all := []*testAgent{dc1.by["s1"], dc1.by["c1"]}
 	testwait.NoError(t, "all files", func() error {
 		for _, a := range all {

@@ -32,6 +32,7 @@ func (a *Agent) Start() error {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	a.background("clock", a.node.Clock.Run)
+	a.background("events", a.inbox.Run)
 	if err := a.role.startDuties(); err != nil {
 		return err
 	}
@@ -262,6 +263,7 @@ func (a *Agent) runRemoteExec(ctx context.Context) {
 	remoteexec.Run(ctx, remoteexec.Config{
 		Node:     a.config().NodeName,
 		Snapshot: a.node.State.Snapshot,
+		ForNode:  a.inbox.Has,
 		Policy: func() remoteexec.Policy {
 			cfg := a.config()
 			return remoteexec.Policy{Disabled: cfg.DisableRemoteExec, Allow: cfg.RemoteExecAllow}

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/admission"
+	"muster/catalog/inbox"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/address"
@@ -42,6 +43,10 @@ func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) 
 	if err != nil {
 		return err
 	}
+	a.inbox = inbox.Open(inbox.Config{
+		Node: cfg.NodeName, State: self.State, File: datadir.Path(cfg.DataDir, "events"), Logger: a.logs.Logger,
+	})
+
 	lan, wan, err := a.openPools(cfg, &self, port)
 	if err != nil {
 		return address.PortHint(err, cfg.Ports)

@@ -95,8 +95,8 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Agent:      &apibackend.Agent{Process: a, Node: a.node, Forwarder: a.forwarder, Reporter: a.reporter},
 		Forwarding: httpapi.Forwarding{Datacenters: a.remoteViews},
 		Zones:      &apibackend.ZoneSigner{Config: a.config}, RecordText: update.Text, Readiness: a.node,
-		UnusedSettings: a.cfgFiles.UnusedSettings,
-		Metrics:        a.metrics.HTTP, MetricsHandler: a.metrics.Handler, Series: a.metrics,
+		UnusedSettings: a.cfgFiles.UnusedSettings, Inbox: a.inbox,
+		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler, Series: a.metrics,
 		Logs: a.logs, Logger: a.logs.With("component", "http"),
 	}
 	if a.dns != nil {

@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"catalog/command", "catalog/api"},
 	{"catalog/state", "catalog/client", "catalog/watch"},
 	// Copies and sources of the state.
-	{"catalog/admission", "catalog/archive", "catalog/local", "catalog/source", "catalog/timeline", "catalog/view"},
+	{"catalog/admission", "catalog/archive", "catalog/inbox", "catalog/local", "catalog/source", "catalog/timeline", "catalog/view"},
 	// ACLs as one agent applies them to all of these.
 	{"catalog/acl/auth"},
 	// Network protocols. Only the layers above connect them.

@@ -19,6 +19,7 @@ type Deps struct {
 
 	State       endpoint.State
 	Datacenters endpoint.Datacenters
+	Inbox       Inbox
 
 	ACL     *endpoint.ACL // nil: ACLs are disabled
 	Log     *slog.Logger

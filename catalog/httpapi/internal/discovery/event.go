@@ -13,6 +13,12 @@ import (
 	"muster/catalog/state"
 )
 
+// Inbox knows which events are for this agent.
+type Inbox interface {
+	// Has gives the same answer for an event each time. It does no I/O.
+	Has(*catalog.Event) bool
+}
+
 func (h *handlers) eventRoutes() []endpoint.Route {
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/event/fire/{name}", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.fireEvent)),
@@ -59,16 +65,25 @@ func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
 // isInternal reports whether an event is meant for agents and not for users.
 func isInternal(name string) bool { return strings.HasPrefix(name, "_") }
 
-// listEvents lists the events that match this agent. Every agent holds all events, and matches them against its node
-// name and its instances.
+// listEvents lists the events that are for this agent.
 func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
 	wanted, err := eventFilter(r)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+	opts, err := r.ReadOptions()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // including those that the caller may not read
-		events, index := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Matches(h.Node, on) })
+		events, index := snap.Events(func(e *catalog.Event) bool { return wanted(e) && h.Inbox.Has(e) })
+
+		// An empty list has the index of the newest dropped event. Once the state is full, every event moves that. It
+		// is no news for a caller that waits.
+		if len(events) == 0 && opts.Index() > 0 {
+			index.Index = min(index.Index, opts.Index())
+		}
 		return endpoint.Result{Value: convert.Each(events, convertEvent), Index: index}, nil
 	})
 }

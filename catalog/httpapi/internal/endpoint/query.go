@@ -36,6 +36,9 @@ type ReadOptions struct {
 	maxAge time.Duration
 }
 
+// Index returns the index of the client's last result, or 0.
+func (o ReadOptions) Index() uint64 { return o.index }
+
 // ReadOptions parses ?stale, ?consistent, ?cached, ?index and ?wait.
 func (r *Request) ReadOptions() (ReadOptions, error) {
 	o := ReadOptions{wait: defaultWait}

@@ -28,6 +28,7 @@ import (
 type Config struct {
 	Node     string
 	Snapshot func() *state.Snapshot
+	ForNode  func(*catalog.Event) bool
 	Policy   func() Policy // called for each request, so that a reload takes effect
 	// Client returns a client of this agent's HTTP API with the agent's token.
 	Client func() (*client.Client, error)
@@ -57,13 +58,11 @@ func Run(ctx context.Context, cfg Config) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for first := true; ctx.Err() == nil; first = false {
-		snap, node := cfg.Snapshot(), cfg.Node
-		on := snap.InstancesOn(node)
-		events, queryIndex := snap.Events(func(e *catalog.Event) bool { return e.Name == catalog.ExecEvent })
+		events, queryIndex := cfg.Snapshot().Events(func(e *catalog.Event) bool { return e.Name == catalog.ExecEvent })
 		present := make(map[string]bool, len(events))
 		for _, e := range events {
 			present[e.ID] = true
-			if known[e.ID] || first || !e.Matches(node, on) {
+			if known[e.ID] || first || !cfg.ForNode(e) {
 				continue
 			}
 			if cfg.Policy().Disabled {
