@@ -64,7 +64,7 @@ func eventID(seed, index uint64) string {
 // Events returns the events that keep accepts, oldest first. The query index is that of the newest one, so it can fall
 // if keep changes its answer.
 func (s *Snapshot) Events(keep func(*catalog.Event) bool) ([]*catalog.Event, QueryIndex) {
-	m := QueryIndex{Index: max(1, s.versionIndex(resEventFloor)), Changed: s.watch(watchResource(resEvents))}
+	m := QueryIndex{Index: max(1, s.versionIndex(resEventFloor), s.RestoredIndex()), Changed: s.watch(watchResource(resEvents))}
 	var out []*catalog.Event
 	for e := range tablesOf(s).events.rows(byID, nil) {
 		if !keep(e) {
