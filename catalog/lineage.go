@@ -72,6 +72,8 @@ import (
 // Level 8 adds:
 //   - the condition of a check whose probe is overdue, which the zone serial follows
 //   - forgotten deletions of keys leave a floor for each folder; no floor falls after a restore
+//   - an invitation that is no longer open makes room for a new one
+//   - the index at which a server was revoked
 const Level = 8
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -156,6 +158,12 @@ const LevelLate = 8
 
 // LevelFloors is the level from which a forgotten deletion moves only the indexes of its own folder.
 const LevelFloors = 8
+
+// LevelInvitationRoom is the level from which only open invitations can fill their table.
+const LevelInvitationRoom = 8
+
+// LevelRevocationOrder is the level from which the row of a server has the index of its revocation.
+const LevelRevocationOrder = 8
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

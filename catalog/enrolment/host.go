@@ -34,6 +34,8 @@ type Host struct {
 	Lapsed bool `json:",omitempty" level:"6"`
 	// Former is the key that a host had before it lapsed and returned.
 	Former string `json:",omitempty" level:"6"`
+	// RevokeIndex is the raft index at which a server was revoked. Linked datacenters are told of the latest revocations.
+	RevokeIndex uint64 `json:",omitempty" level:"8"`
 }
 
 const (

@@ -97,24 +97,40 @@ func (t *tx) setTrust(next *enrolment.Trust) error {
 	return nil
 }
 
-// invite stores an invitation, and deletes those that expired long ago.
+// invite stores an invitation, and deletes those that expired long ago. If the table is still full, the oldest that is
+// not open goes too. Otherwise a fleet with one invitation for each host could add only a thousand hosts a week.
 func (t *tx) invite(i *enrolment.Invitation) error {
-	var old []*enrolment.Invitation
+	if t.invitation(i.ID) != nil {
+		return catalog.Errorf(catalog.Conflict, "the invitation %s exists already", i.ID)
+	}
+
+	var old, closed []*enrolment.Invitation
 	for other := range t.invitations.all() {
-		if i.Created.Sub(other.Expires) > enrolment.KeepExpired {
+		switch {
+		case i.Created.Sub(other.Expires) > enrolment.KeepExpired:
 			old = append(old, other)
+		case other.State(i.Created) != enrolment.StateOpen:
+			closed = append(closed, other)
 		}
 	}
+
 	switch {
-	case t.invitation(i.ID) != nil:
-		return catalog.Errorf(catalog.Conflict, "the invitation %s exists already", i.ID)
-	case t.invitations.len()-len(old) >= enrolment.MaxInvitations:
+	case t.invitations.len()-len(old) < enrolment.MaxInvitations:
+	case t.level < catalog.LevelInvitationRoom:
 		return catalog.Errorf(catalog.TooLarge, "there are %d invitations, which is the limit; each is deleted a week after it expires", enrolment.MaxInvitations)
+	case len(closed) == 0:
+		return catalog.Errorf(catalog.TooLarge,
+			"%d invitations are open, which is the limit: end one with `muster invite revoke ID`", enrolment.MaxInvitations)
+	default:
+		oldest := slices.MinFunc(closed, func(a, b *enrolment.Invitation) int { return a.Created.Compare(b.Created) })
+		old = append(old, oldest)
 	}
+
 	for _, other := range old {
 		remove(t, &t.invitations, other)
 	}
 	put(t, &t.invitations, i)
+
 	return nil
 }
 
@@ -218,6 +234,10 @@ func (s *Snapshot) Revocable(node string) bool { return len(tablesOf(s).revocabl
 func (t *tx) revokeHost(h *enrolment.Host) {
 	revoked := *h
 	revoked.Revoked = true
+	if h.Role == enrolment.Server && t.level >= catalog.LevelRevocationOrder {
+		revoked.RevokeIndex = t.index
+	}
+
 	if policy, exists := t.acl.Policy(h.Policy); exists && t.level >= catalog.LevelHosts {
 		revoked.Services = enrolment.ServicesIn(policy)
 	}

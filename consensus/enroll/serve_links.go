@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"slices"
@@ -51,7 +52,12 @@ func (s *Server) ownLink(snap *state.Snapshot) enrolment.Link {
 	trust := snap.Trust()
 	own := enrolment.Link{Datacenter: catalog.Fold(s.Node.Issuer().Datacenter), Version: 1, Generation: trust.Generation, CAs: certsOf(trust.Trusted())}
 	revoked := slices.DeleteFunc(snap.Hosts(), func(h *enrolment.Host) bool { return !h.Revoked || h.Role != enrolment.Server })
-	slices.SortStableFunc(revoked, func(a, b *enrolment.Host) int { return a.Enrolled.Compare(b.Enrolled) })
+
+	// The latest revocation must be among those named, even if its server enrolled before all others.
+	slices.SortStableFunc(revoked, func(a, b *enrolment.Host) int {
+		return cmp.Or(cmp.Compare(a.RevokeIndex, b.RevokeIndex), a.Enrolled.Compare(b.Enrolled))
+	})
+
 	for _, h := range last(revoked, maxRevokedServers) {
 		own.RevokedServers = append(own.RevokedServers, h.Key)
 	}
