@@ -223,6 +223,10 @@ type cpuBudget struct {
 // maxBurst is the size of the bucket.
 const maxBurst = 200 * time.Millisecond
 
+// maxCharge is the most that one signature costs. One that takes longer was not running: the machine was paused, or
+// was swapping. Charged in full, a pause of a minute would stop the signing for several more.
+const maxCharge = 20 * time.Millisecond
+
 // take reserves time for one signature. ok is false if the budget is exhausted.
 func (a *cpuBudget) take(now time.Time) (reserved time.Duration, ok bool) {
 	a.mu.Lock()
@@ -266,6 +270,8 @@ func (a *cpuBudget) admits(now time.Time) bool {
 func (a *cpuBudget) took(reserved, d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
+	d = min(d, maxCharge)
 	a.left -= d - reserved
 	a.each = (7*a.each + d) / 8
 }
