@@ -40,6 +40,10 @@ func (r *refusals) has(sets []dnssec.Set) (known, justNow bool) {
 	if len(r.sets) == 0 {
 		return false, false
 	}
+	if len(r.sets) >= maxRefusals {
+		r.expire()
+	}
+
 	known, justNow = len(r.sets) >= maxRefusals, true
 	for _, s := range sets {
 		key, _ := s.Key() // an RRset without a key is never stored

@@ -179,10 +179,15 @@ func (vs *Views) admit(names []string, ready bool) (admitted []string) {
 
 // retain drops all datacenters except the given ones, and deletes their saved copies.
 func (vs *Views) retain(keep []string) {
+	isGone := func(dc string) bool {
+		return !slices.ContainsFunc(keep, func(name string) bool { return catalog.EqualFold(name, dc) })
+	}
+
 	vs.mu.Lock()
+	maps.DeleteFunc(vs.failed, func(dc string, _ bool) bool { return isGone(dc) })
 	gone := map[string]*follower{}
 	for dc, f := range vs.followers {
-		if !slices.ContainsFunc(keep, func(name string) bool { return catalog.EqualFold(name, dc) }) {
+		if isGone(dc) {
 			gone[dc] = f
 			delete(vs.followers, dc)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -208,6 +209,8 @@ func (p *Pool) blockOldAddr(a, b candidate) {
 func (s *Sockets) block(old, now netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	maps.DeleteFunc(s.blocked, func(_ netip.AddrPort, until time.Time) bool { return time.Now().After(until) })
 	delete(s.blocked, now)
 	s.blocked[old] = time.Now().Add(blockTime)
 }
