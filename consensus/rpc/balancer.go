@@ -85,7 +85,7 @@ func (d *breaker) allow(addr string) bool {
 	case time.Since(at) < avoidFor:
 		return false
 	}
-	d.failedAt[addr] = at.Add(connectTimeout) // other requests wait for the result of this trial
+	d.failedAt[addr] = time.Now().Add(connectTimeout - avoidFor) // other requests wait for the result of this trial
 	return true
 }
 
