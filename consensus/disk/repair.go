@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -90,7 +91,7 @@ func (r *repair) run() error {
 			return err
 		}
 	}
-	return pruneDamaged(r.dir)
+	return pruneDamaged(r.dir, aside)
 }
 
 // lastReadable returns the last index that the snapshot or the kept entries cover.
@@ -177,13 +178,15 @@ func finishRepair(dir string) error {
 	return atomicfile.SyncDir(dir)
 }
 
-// pruneDamaged removes the oldest sets of damaged files.
-func pruneDamaged(dir string) error {
+// pruneDamaged removes the oldest sets of damaged files. It never removes the one just made, whatever the clock says.
+func pruneDamaged(dir, latest string) error {
 	sets, err := dirglob.In(dir, damagedPrefix+"*") // sorted by name, which is by time
 	if err != nil {
 		return err
 	}
-	for len(sets) > retainDamaged {
+
+	sets = slices.DeleteFunc(sets, func(set string) bool { return filepath.Base(set) == filepath.Base(latest) })
+	for len(sets) >= retainDamaged {
 		if err := os.RemoveAll(sets[0]); err != nil {
 			return fmt.Errorf("remove old damaged files: %w", err)
 		}
