@@ -23,6 +23,7 @@ const repoRoot = "../../.."
 var pages = []string{
 	"contrib/docs/tours.md",
 	"contrib/docs/terms.md",
+	"contrib/docs/bounds.md",
 	"catalog/local/DESIGN.md",
 	"consensus/DESIGN.md",
 	"consensus/leader/DESIGN.md",
