@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/catalog/api"
@@ -162,6 +164,40 @@ func (c *Client) DestroySession(ctx context.Context, id string) error {
 // lock delay.
 func (c *Client) AcquireKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {
 	return c.lockKey(ctx, "acquire", key, value, flags, session)
+}
+
+// ErrKeyChanged means that a key no longer has the ModifyIndex that a write expects.
+var ErrKeyChanged = errors.New("the key has changed")
+
+// AcquireKeyAt is like AcquireKey with an empty value, for a key that the caller has read. It returns [ErrKeyChanged]
+// unless the key's ModifyIndex is still index. Index 0 stands for a key that does not exist. The key must be UTF-8.
+func (c *Client) AcquireKeyAt(ctx context.Context, key string, index, flags uint64, session string) (bool, error) {
+	body, err := json.Marshal([]map[string]map[string]any{
+		{"KV": {"Verb": "cas", "Key": key, "Flags": flags, "Index": index}},
+		{"KV": {"Verb": "lock", "Key": key, "Flags": flags, "Session": session}},
+	})
+	if err != nil {
+		return false, fmt.Errorf("encode transaction: %w", err)
+	}
+
+	var answer struct{ Errors []struct{ What string } }
+	call := apiCall{method: http.MethodPut, path: "/v1/txn", body: body, okStatus: http.StatusConflict}
+	if err := c.decode(ctx, call, &answer); err != nil {
+		return false, err
+	}
+	if len(answer.Errors) == 0 {
+		return true, nil
+	}
+
+	// A transaction has no error codes. Its words are part of the API.
+	what := answer.Errors[0].What
+	switch {
+	case strings.HasSuffix(what, "index is stale"):
+		return false, ErrKeyChanged
+	case strings.HasSuffix(what, "lock is already held"):
+		return false, nil
+	}
+	return false, &Error{Method: call.method, Path: call.path, Status: http.StatusConflict, Message: what}
 }
 
 // ReleaseKey writes a key and unlocks it. It returns false if the session does not hold the lock.

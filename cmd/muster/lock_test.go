@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -148,6 +150,92 @@ func TestSemaphore(t *testing.T) {
 	if stderr := testwait.Receive(t, "the command to end", first); !strings.Contains(stderr, "the lock was lost") {
 		t.Errorf("a lost slot ended with %q", stderr)
 	}
+}
+
+// keys describes the keys below a prefix, with their indexes.
+func (l *locker) keys(prefix string) string {
+	l.t.Helper()
+	stdout, _ := l.run(0, "kv get -recurse -detailed "+prefix+"/")
+	return stdout
+}
+
+func TestRefusedLockChangesNothing(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+	l.hold("lock one")
+	l.hold("lock -n 2 two")
+	l.run(0, "kv put data/.lock precious")
+
+	for _, tc := range []struct{ prefix, flags string }{
+		{"one", "-n 2"}, {"one", "-timeout 1ms"},
+		{"two", "-n 1"}, {"two", "-n 3"},
+		{"data", "-n 1"}, {"data", "-n 2"},
+	} {
+		before := l.keys(tc.prefix)
+		l.run(1, "lock "+tc.flags+" "+tc.prefix+" true")
+		if after := l.keys(tc.prefix); after != before {
+			t.Errorf("lock %s %s changed the keys from\n%s\nto\n%s", tc.flags, tc.prefix, before, after)
+		}
+	}
+}
+
+func TestUnusedLockBlocksNobody(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+	l.run(0, "kv put app/setting 1")
+	want := l.keys("app")
+
+	for name, leftover := range map[string]string{
+		"nothing":                      "kv delete app/.lock",
+		"a released lock":              "kv put -flags 0x2ddccbc058a50c18 app/.lock",
+		"a semaphore of a dead holder": `kv put -flags 0xe0f69a2baa414de0 app/.lock {"Limit":2,"Holders":{"dead":true}}`,
+	} {
+		for _, flags := range []string{"-timeout 0", "-timeout 1ns", "-timeout 1ns -n 2", "-timeout 1ns -n 3"} {
+			l.run(0, leftover)
+			stdout, stderr := l.run(0, "lock -verbose "+flags+" app echo ran")
+			if stdout != "ran\n" || !strings.Contains(stderr, "The lock is held") {
+				t.Errorf("after %s, lock %s printed %q and %q", name, flags, stdout, stderr)
+			}
+			if got := l.keys("app"); got != want {
+				t.Errorf("after %s, lock %s left\n%s", name, flags, got)
+			}
+		}
+	}
+}
+
+func TestLockDelayBindsEveryNumberOfHolders(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+	session, err := l.agent.CreateSession(t.Context(), client.Session{TTL: time.Hour, LockDelay: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	l.run(0, "kv put -flags 0x2ddccbc058a50c18 -acquire -session "+session+" app/.lock")
+	if _, err := l.agent.AcquireKeyAt(t.Context(), "app/.lock", 0, 0, session); !errors.Is(err, client.ErrKeyChanged) {
+		t.Errorf("acquiring a key that was created since the read: %v", err)
+	}
+	if err := l.agent.DestroySession(t.Context(), session); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, n := range []string{"1", "2"} {
+		if _, stderr := l.run(1, "lock -timeout 1ms -n "+n+" app true"); !strings.Contains(stderr, "not be acquired in time") {
+			t.Errorf("-n %s does not wait for the lock delay: %s", n, stderr)
+		}
+	}
+}
+
+// A caller that loses the race for the key has not waited for a holder.
+func TestShortTimeoutGetsEveryFreeSlot(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+
+	var callers sync.WaitGroup
+	for range 5 {
+		callers.Go(func() { l.run(0, "lock -n 5 -timeout 1ns app true") })
+	}
+	callers.Wait()
 }
 
 // background is a muster command with a running child process.

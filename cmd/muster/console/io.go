@@ -74,6 +74,20 @@ func (con *Console) ShowJSON(data any, indent string) error {
 	return nil
 }
 
+// Warnf prints a warning on standard error.
+func (con *Console) Warnf(format string, args ...any) {
+	fmt.Fprintln(con.Stderr, "Warning:", terminal.Printable(fmt.Sprintf(format, args...)))
+}
+
+// ShowWithAdvice is like Show, for data that comes with remarks for people. They follow on standard error, so that
+// "wc -l" and "grep -c" count only the data. JSON has no advice.
+func (con *Console) ShowWithAdvice(c *cli.Context, data any, pretty func(w, advice io.Writer)) error {
+	var advice strings.Builder
+	err := con.Show(c, data, func(w io.Writer) { pretty(w, &advice) })
+	fmt.Fprint(con.Stderr, terminal.WithoutControls(advice.String()))
+	return err
+}
+
 // Cell replaces control characters, newlines and tabs by spaces.
 func Cell(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(terminal.WithoutControls(text), "\n", " "), "\t", " ")

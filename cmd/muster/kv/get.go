@@ -35,6 +35,8 @@ func (s *commandSet) get(c *cli.Context) error {
 	}
 	key := keyArgument(c)
 	switch {
+	case c.Bool("keys") && c.Bool("recurse") && c.Bool("detailed") && c.String("format") != "json":
+		return s.printKeys(c, key)
 	case c.Bool("keys"):
 		separator := c.String("separator")
 		if c.Bool("recurse") {
@@ -52,14 +54,15 @@ func (s *commandSet) get(c *cli.Context) error {
 	}
 	pair, err := agent.Key(c.Context, key, console.Query(c))
 	if client.IsNotFound(err) {
-		return fmt.Errorf("there is no key %q", key)
+		// Scripts tell a missing key from an outage by either wording. The second is Consul's.
+		return fmt.Errorf("there is no key %q. No key exists at: %s", key, key)
 	}
 	if err != nil {
 		return err
 	}
 	return s.showValues(c, pair, func(w io.Writer) {
 		if c.Bool("detailed") {
-			printPair(w, pair, c.Bool("base64"))
+			printPair(c, w, pair)
 		} else {
 			fmt.Fprintln(w, valueText(pair, c.Bool("base64")))
 		}
@@ -84,7 +87,7 @@ func (s *commandSet) printKeys(c *cli.Context, prefix string) error {
 				if i > 0 {
 					fmt.Fprintln(w)
 				}
-				printPair(w, p, c.Bool("base64"))
+				printPair(c, w, p)
 			}
 		}
 	})
@@ -122,9 +125,12 @@ func valueText(p *api.Pair, inBase64 bool) string {
 }
 
 // printPair prints all fields of a pair. The value comes last, because it may contain tabs and newlines.
-func printPair(w io.Writer, p *api.Pair, inBase64 bool) {
-	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\nValue        %s\n",
-		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"), valueText(p, inBase64))
+func printPair(c *cli.Context, w io.Writer, p *api.Pair) {
+	fmt.Fprintf(w, "CreateIndex  %d\nFlags        %d\nKey          %s\nLockIndex    %d\nModifyIndex  %d\nSession      %s\n",
+		p.CreateIndex, p.Flags, console.Cell(p.Key), p.LockIndex, p.ModifyIndex, cmp.Or(p.Session, "-"))
+	if !c.Bool("keys") {
+		fmt.Fprintf(w, "Value        %s\n", valueText(p, c.Bool("base64")))
+	}
 }
 
 func (s *commandSet) listCommand() *cli.Command {

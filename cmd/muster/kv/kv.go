@@ -53,6 +53,9 @@ func (s *commandSet) putCommand() *cli.Command {
 		Flags: console.AgentFlags(append(casFlags(), console.DatacenterFlag(),
 			&cli.Uint64Flag{Name: "flags", Usage: "a number of your choice, stored with the key"},
 			console.SwitchFlag("base64", "decode the value from base64"),
+			console.SwitchFlag("acquire", "lock the key for -session; write only if no other session holds it"),
+			console.SwitchFlag("release", "unlock the key; write only if -session holds it"),
+			&cli.StringFlag{Name: "session", Usage: "`ID` of the session for -acquire or -release"},
 		)...),
 		Action: s.put,
 	}
@@ -66,9 +69,19 @@ func (s *commandSet) put(c *cli.Context) error {
 	if key == "" {
 		return console.Usagef(c, "KEY is empty")
 	}
-	if c.IsSet("modify-index") && !c.Bool("cas") {
+
+	locks := c.Bool("acquire") || c.Bool("release")
+	switch {
+	case c.IsSet("modify-index") && !c.Bool("cas"):
 		return console.Usagef(c, "-modify-index needs -cas")
+	case c.Bool("acquire") && c.Bool("release"), locks && c.Bool("cas"):
+		return console.Usagef(c, "use only one of -cas, -acquire and -release")
+	case locks && c.String("session") == "":
+		return console.Usagef(c, "-acquire and -release need -session")
+	case !locks && c.String("session") != "":
+		s.Warnf("-session alone locks nothing: add -acquire or -release")
 	}
+
 	value, err := s.ReadArgument(c.Args().Get(1))
 	if err != nil {
 		return err
@@ -82,6 +95,10 @@ func (s *commandSet) put(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if locks {
+		return s.putWithSession(c, agent.In(c.String("datacenter")), key, value)
+	}
+
 	written, err := agent.SetKey(c.Context, key, value, c.Uint64("flags"),
 		client.Write{Datacenter: c.String("datacenter"), CAS: c.Bool("cas"), Index: c.Uint64("modify-index")})
 	if err != nil {
@@ -91,6 +108,29 @@ func (s *commandSet) put(c *cli.Context) error {
 		return fmt.Errorf("did not write to %s: CAS failed, its ModifyIndex is not %d", key, c.Uint64("modify-index"))
 	}
 	fmt.Fprintf(s.Stdout, "Success! Data written to: %s\n", console.Cell(key))
+	return nil
+}
+
+// putWithSession implements -acquire and -release. Scripts match the words of Consul in its messages.
+func (s *commandSet) putWithSession(c *cli.Context, agent *client.Client, key string, value []byte) error {
+	write := agent.AcquireKey
+	success := "Lock acquired"
+	failure := "Did not acquire lock: another session holds it, or its lock delay has not passed"
+	if c.Bool("release") {
+		write = agent.ReleaseKey
+		success = "Lock released"
+		failure = "Did not release lock: this session does not hold it"
+	}
+
+	written, err := write(c.Context, key, value, c.Uint64("flags"), c.String("session"))
+	if err != nil {
+		return err
+	}
+	if !written {
+		return fmt.Errorf("key %q: %s", key, failure)
+	}
+
+	fmt.Fprintf(s.Stdout, "Success! %s on: %s\n", success, console.Cell(key))
 	return nil
 }
 

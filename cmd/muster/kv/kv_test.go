@@ -165,3 +165,41 @@ func TestKVEchoesKeysWithoutEscapeSequences(t *testing.T) {
 		e.Check(t, program)
 	}
 }
+
+func TestPutWithSession(t *testing.T) {
+	const (
+		acquire = "PUT /v1/kv/a?acquire=s&flags=7&dc=eu"
+		release = "PUT /v1/kv/a?flags=0&release=s"
+	)
+	yes := map[string]string{acquire: "200 true", release: "200 true", "PUT /v1/kv/a": "200 true"}
+	no := map[string]string{acquire: "200 false", release: "200 false"}
+
+	for _, e := range []consoletest.Example{
+		{Args: "kv put -acquire -session s -flags 7 -datacenter eu a v", Responses: yes, Requests: acquire + " <- v",
+			Stdout: "Success! Lock acquired on: a\n"},
+		{Args: "kv put -acquire -session s -flags 7 -datacenter eu a", Responses: no, Requests: acquire,
+			Code: 1, Stderr: "Did not acquire lock"},
+		{Args: "kv put -release -session s a", Responses: yes, Requests: release, Stdout: "Success! Lock released on: a\n"},
+		{Args: "kv put -release -session s a", Responses: no, Requests: release, Code: 1, Stderr: "Did not release lock"},
+		{Args: "kv put -session s a", Responses: yes, Requests: "PUT /v1/kv/a",
+			Stdout: "Success! Data written to: a\n", Stderr: "locks nothing"},
+		{Args: "kv put -acquire a", Code: 2, Stderr: "need -session"},
+		{Args: "kv put -acquire -release -session s a", Code: 2, Stderr: "use only one"},
+		{Args: "kv put -acquire -cas -session s a", Code: 2, Stderr: "use only one"},
+	} {
+		e.Check(t, program)
+	}
+}
+
+func TestGetAsConsulDoes(t *testing.T) {
+	const list = "GET /v1/kv/a?recurse="
+	responses := map[string]string{"GET /v1/kv/b": "404 ", list: `200 [{"Key":"a","Value":"dg==","ModifyIndex":3}]`}
+
+	for _, e := range []consoletest.Example{
+		{Args: "kv get b", Responses: responses, Requests: "GET /v1/kv/b", Code: 1, Stderr: "No key exists at: b\n"},
+		{Args: "kv get -keys -recurse -detailed a", Responses: responses, Requests: list,
+			Stdout: "CreateIndex  0\nFlags        0\nKey          a\nLockIndex    0\nModifyIndex  3\nSession      -\n"},
+	} {
+		e.Check(t, program)
+	}
+}

@@ -28,7 +28,7 @@ func TestLockCommandLine(t *testing.T) {
 		{Args: "lock a", Code: 2, Stderr: "COMMAND is missing"},
 		{Args: "lock -n 0 a true", Code: 2, Stderr: "-n must be at least 1"},
 		{Args: "lock -try 1s -timeout 1s a true", Code: 2, Stderr: "-try and -timeout are the same"},
-		{Args: "lock -try -1s a true", Code: 2, Stderr: "must be more than 0"},
+		{Args: "lock -try -1s a true", Code: 2, Stderr: "must not be negative"},
 		{Args: "lock -monitor-retry -1 a true", Code: 2, Stderr: "-monitor-retry is negative"},
 		{Args: "lock a true -x", Requests: `PUT /v1/session/create <- {"Behavior":"release","LockDelay":"15s","Name":"lock of a for true","TTL":"15s"}`, Code: 1, Stderr: "create a session: the agent answered 500"},
 		{Args: "lock -datacenter us a true", Code: 1, Stderr: "create a session: the agent answered 500",
