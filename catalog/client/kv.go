@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -172,33 +173,44 @@ var ErrKeyChanged = errors.New("the key has changed")
 // AcquireKeyAt is like AcquireKey with an empty value, for a key that the caller has read. It returns [ErrKeyChanged]
 // unless the key's ModifyIndex is still index. Index 0 stands for a key that does not exist. The key must be UTF-8.
 func (c *Client) AcquireKeyAt(ctx context.Context, key string, index, flags uint64, session string) (bool, error) {
+	check := "check-index"
+	if index == 0 {
+		check = "check-not-exists"
+	}
 	body, err := json.Marshal([]map[string]map[string]any{
-		{"KV": {"Verb": "cas", "Key": key, "Flags": flags, "Index": index}},
+		{"KV": {"Verb": check, "Key": key, "Index": index}},
 		{"KV": {"Verb": "lock", "Key": key, "Flags": flags, "Session": session}},
 	})
 	if err != nil {
 		return false, fmt.Errorf("encode transaction: %w", err)
 	}
 
-	var answer struct{ Errors []struct{ What string } }
 	call := apiCall{method: http.MethodPut, path: "/v1/txn", body: body, okStatus: http.StatusConflict}
-	if err := c.decode(ctx, call, &answer); err != nil {
+	reply, err := c.call(ctx, call)
+	if err != nil {
 		return false, err
 	}
-	if len(answer.Errors) == 0 {
-		return true, nil
+
+	var answer struct{ Errors []struct{ What string } }
+	refusal := strings.TrimSpace(string(reply)) // that of a whole transaction is plain text
+	if json.Unmarshal(reply, &answer) == nil {
+		if len(answer.Errors) == 0 {
+			return true, nil
+		}
+		refusal = answer.Errors[0].What
 	}
 
-	// A transaction has no error codes. Its words are part of the API.
-	what := answer.Errors[0].What
 	switch {
-	case strings.HasSuffix(what, "index is stale"):
+	case failedCheck.MatchString(refusal):
 		return false, ErrKeyChanged
-	case strings.HasSuffix(what, "lock is already held"):
+	case strings.HasSuffix(refusal, "lock is already held"):
 		return false, nil
 	}
-	return false, &Error{Method: call.method, Path: call.path, Status: http.StatusConflict, Message: what}
+	return false, &Error{Method: call.method, Path: call.path, Status: http.StatusConflict, Message: refusal}
 }
+
+// failedCheck matches the refusals of check-index and check-not-exists. The operations of a transaction have no error codes.
+var failedCheck = regexp.MustCompile(`(" exists|" doesn't exist|current modify index \d+ != \d+)$`)
 
 // ReleaseKey writes a key and unlocks it. It returns false if the session does not hold the lock.
 func (c *Client) ReleaseKey(ctx context.Context, key string, value []byte, flags uint64, session string) (bool, error) {

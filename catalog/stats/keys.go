@@ -6,6 +6,8 @@ import "strconv"
 const (
 	Services     Int  = "agent.services"
 	Checks       Int  = "agent.checks"
+	ScriptChecks Int  = "agent.check_monitors"
+	TTLChecks    Int  = "agent.check_ttls"
 	TagChecks    Int  = "agent.tag_checks"    // missing if there are none
 	LoopbackOnly Text = "agent.loopback_only" // addresses in DNS whose port is open only on loopback
 	Unsaved      Text = "agent.unsaved"       // why changes that are in effect are not on disk
@@ -23,6 +25,7 @@ const (
 	OS         Text     = "runtime.os"
 	GoVersion  Text     = "runtime.version"
 	CPUs       Int      = "runtime.cpu_count"
+	MaxProcs   Int      = "runtime.max_procs"
 	Goroutines Int      = "runtime.goroutines"
 	Uptime     Duration = "runtime.uptime"
 )
@@ -34,6 +37,8 @@ const (
 	IsLeader         Flag = "consul.leader"
 	LeaderAddr       Text = "consul.leader_addr" // empty if no leader is known
 	KnownDatacenters Int  = "consul.known_datacenters"
+	KnownServers     Int  = "consul.known_servers" // those of this datacenter that are alive
+	ACLState         Text = "consul.acl"           // enabled or disabled
 )
 
 // The agent's copy of the catalog.
@@ -63,6 +68,7 @@ const (
 // A server's part in raft. The group also has the figures of the raft library, such as term.
 const (
 	RaftGroup   Group = "raft"
+	RaftLeader  Text  = "raft.leader" // its address
 	DiskStalled Flag  = "raft.disk_stalled"
 	DiskFull    Text  = "raft.disk_full"
 	RaftFailure Text  = "raft.failure"
@@ -167,6 +173,12 @@ func (p Pool) Failed() Int { return Int(p + ".failed") }
 
 // Left counts the members that have left.
 func (p Pool) Left() Int { return Int(p + ".left") }
+
+// HealthScore says how far the agent falls behind with its probes of other members. 0 means that it keeps up.
+func (p Pool) HealthScore() Int { return Int(p + ".health_score") }
+
+// Encrypted says whether the agent has a gossip key. As in Consul, it may still send or accept plain text.
+func (p Pool) Encrypted() Flag { return Flag(p + ".encrypted") }
 
 // JoinError says why the agent has not joined.
 func (p Pool) JoinError() Error { return Error(p + ".join_error") }

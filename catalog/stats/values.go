@@ -140,6 +140,14 @@ func (v Values) SetList(l List, items map[string]string) {
 // AddGroup adds a group with the given figures. It adds the group even if there are none.
 func (v Values) AddGroup(g Group, figures map[string]string) { maps.Copy(v.group(string(g)), figures) }
 
+// Delete removes figures. Their groups stay.
+func (v Values) Delete(keys ...Key) {
+	for _, k := range keys {
+		group, name := split(k.path())
+		delete(v[group], name)
+	}
+}
+
 func (v Values) set(k Key, text string) {
 	group, name := split(k.path())
 	v.group(group)[name] = text

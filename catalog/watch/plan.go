@@ -12,7 +12,7 @@ import (
 type Plan struct {
 	Type        string   // see Types
 	Key         string   // key
-	Prefix      string   // keyprefix
+	Prefix      string   // keyprefix; "/": all keys
 	Service     string   // service; checks: the checks of its instances
 	Tags        []string // service: instances that have all these tags
 	PassingOnly bool     // service: only instances whose checks all pass
@@ -99,6 +99,9 @@ func (p *Plan) Request() Request {
 		return Request{Path: "/v1/kv/", Key: p.Key, Query: q}
 	case "keyprefix":
 		q.Set("recurse", "")
+		if p.Prefix == "/" { // a prefix is required, so this is the only way to name all keys
+			return Request{Path: "/v1/kv/", Query: q}
+		}
 		return Request{Path: "/v1/kv/", Key: p.Prefix, Query: q}
 	case "service":
 		if len(p.Tags) > 0 {

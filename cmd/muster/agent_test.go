@@ -94,7 +94,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		{args: "services register -name bad -port 70000", code: 1},
 		{args: "services register -name tagged -tag v1 -meta a=b -port 81", stdout: "tagged"},
 		{args: "maint -enable -reason why -service w/1", stdout: `"w/1" is now enabled`},
-		{args: "maint", stdout: `ID:      w/1\n  Reason:  why`},
+		{args: "maint", stdout: `ID:     w/1\n  Reason: why`},
 		{args: "maint -disable -service w/1", stdout: "disabled"},
 		{args: "services deregister -id w/1", stdout: "^Deregistered service: w/1\n$"},
 		{args: "services deregister -id w/1", code: 1},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/decode"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/internal/tools/bundle"
@@ -184,6 +185,9 @@ func (s *commandSet) monitorCommand() *cli.Command {
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "log-level", Value: "info", Usage: "lowest `LEVEL` to print: trace, debug, info, warn, error",
 				Action: func(c *cli.Context, level string) error {
+					if strings.EqualFold(level, "err") { // Consul's name
+						return c.Set("log-level", "error")
+					}
 					if !slices.Contains([]string{"trace", "debug", "info", "warn", "error"}, strings.ToLower(level)) {
 						return console.Usagef(c, "-log-level %q is not one of trace, debug, info, warn, error", level)
 					}
@@ -280,6 +284,7 @@ func (s *commandSet) validateCommand() *cli.Command {
 		Flags: []cli.Flag{
 			console.SwitchFlag("quiet", "print nothing if everything is valid"),
 			console.SwitchFlag("as-agent", "fail only for what keeps an agent from starting; other problems are warnings"),
+			&cli.StringFlag{Name: "config-format", Usage: "`FORMAT`, json or hcl, as for Consul; a file that an agent would skip is then a mistake"},
 			console.FormatFlag(),
 		},
 		Action: s.validate,
@@ -290,6 +295,11 @@ func (s *commandSet) validate(c *cli.Context) error {
 	if c.NArg() == 0 {
 		return console.Usagef(c, "PATH is missing")
 	}
+	format := c.String("config-format")
+	if format != "" && format != "json" && format != "hcl" {
+		return console.Usagef(c, "-config-format %q is neither json nor hcl", format)
+	}
+
 	warnings, problems := config.Validate(c.Args().Slice())
 	if c.Bool("as-agent") {
 		fatal, tolerated := problems.Split()
@@ -298,6 +308,10 @@ func (s *commandSet) validate(c *cli.Context) error {
 		}
 		problems = fatal
 	}
+	if format != "" && !c.Bool("as-agent") {
+		problems = append(problems, skippedFiles(c.Args().Slice())...)
+	}
+
 	var failed error
 	switch n := len(problems); {
 	case n == 1:
@@ -331,4 +345,14 @@ func (s *commandSet) validate(c *cli.Context) error {
 		fmt.Fprintln(s.Stdout, "Configuration is valid!")
 	}
 	return failed
+}
+
+// skippedFiles returns a problem for each file that an agent skips in a config directory. With -config-format, Consul
+// reads files of any name. "Valid" would then vouch for a file that muster has not read.
+func skippedFiles(paths []string) (problems decode.Problems) {
+	for _, file := range config.SkippedIn(paths) {
+		message := file + " is not read, even with -config-format: rename it, or move it away"
+		problems = append(problems, decode.Problem{Message: message})
+	}
+	return problems
 }

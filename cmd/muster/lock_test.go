@@ -212,9 +212,6 @@ func TestLockDelayBindsEveryNumberOfHolders(t *testing.T) {
 	}
 
 	l.run(0, "kv put -flags 0x2ddccbc058a50c18 -acquire -session "+session+" app/.lock")
-	if _, err := l.agent.AcquireKeyAt(t.Context(), "app/.lock", 0, 0, session); !errors.Is(err, client.ErrKeyChanged) {
-		t.Errorf("acquiring a key that was created since the read: %v", err)
-	}
 	if err := l.agent.DestroySession(t.Context(), session); err != nil {
 		t.Fatal(err)
 	}
@@ -222,6 +219,26 @@ func TestLockDelayBindsEveryNumberOfHolders(t *testing.T) {
 	for _, n := range []string{"1", "2"} {
 		if _, stderr := l.run(1, "lock -timeout 1ms -n "+n+" app true"); !strings.Contains(stderr, "not be acquired in time") {
 			t.Errorf("-n %s does not wait for the lock delay: %s", n, stderr)
+		}
+	}
+}
+
+func TestAcquireSparesAChangedKey(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+	l.run(0, "kv put theirs value")
+	session, err := l.agent.CreateSession(t.Context(), client.Session{TTL: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, tc := range []struct {
+		change, key string
+		readAt      uint64
+	}{{"created", "theirs", 0}, {"modified", "theirs", 1}, {"deleted", "gone", 1}} {
+		_, err := l.agent.AcquireKeyAt(t.Context(), tc.key, tc.readAt, 0, session)
+		if !errors.Is(err, client.ErrKeyChanged) {
+			t.Errorf("a key that was %s since the read: %v", tc.change, err)
 		}
 	}
 }

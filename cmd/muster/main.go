@@ -1,5 +1,5 @@
-// Command muster is a service discovery daemon built around DNS, and its command-line client. It behaves the same under
-// any name it is installed as.
+// Command muster is a service discovery daemon built around DNS, and its command-line client. Its commands do the same
+// under any name it is installed as.
 package main
 
 import (

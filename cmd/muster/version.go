@@ -62,7 +62,7 @@ func (s *commandSet) versionCommand() *cli.Command {
 func printVersion(s *console.Console, c *cli.Context) error {
 	b := readBuildInfo()
 	return s.Show(c, b, func(w io.Writer) {
-		if s.Name == "consul" { // tools that install Consul read the first line, and would replace this program
+		if s.CalledAsConsul() { // tools that install Consul read the first line, and would replace this program
 			fmt.Fprintf(w, "Consul v%s\n", config.ConsulVersion)
 		}
 		fmt.Fprintf(w, "muster v%s\n", b.Version)

@@ -42,6 +42,11 @@ type configFile struct {
 // subdirectories. Errors surface when the files are loaded.
 func ReadFiles(paths []string) *Files { return readFiles(paths, readFile) }
 
+// SkippedIn returns what [Config.Skipped] would have for these paths. It opens no file.
+func SkippedIn(paths []string) []string {
+	return readFiles(paths, func(path string, _ fs.FileInfo) configFile { return configFile{path: path} }).skipped
+}
+
 // Afresh reads the same paths again. A pipe without a writer keeps its text.
 func (f *Files) Afresh() *Files {
 	before := f.byPath()

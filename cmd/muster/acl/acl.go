@@ -64,7 +64,7 @@ func (s *commandSet) bootstrapCommand() *cli.Command {
 		Usage:       "create the first management token",
 		ArgsUsage:   "[FILE]",
 		Description: "The secret is random unless FILE holds one, a UUID; \"-\" reads it from standard input. This works once.",
-		Flags:       console.AgentFlags(console.FormatFlag()),
+		Flags:       console.AgentFlags(console.DatacenterFlag(), console.FormatFlag()),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 0, 1, "FILE"); err != nil {
 				return err
@@ -83,7 +83,7 @@ func (s *commandSet) bootstrapCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			token, err := agent.Bootstrap(c.Context, secret)
+			token, err := agent.In(c.String("datacenter")).Bootstrap(c.Context, secret)
 			if err != nil {
 				return consulError("bootstrap ACLs", err)
 			}
@@ -145,7 +145,8 @@ func (s *commandSet) templateCommands() []*cli.Command {
 			}),
 		},
 		{
-			Name: "read", Usage: "print a template", Flags: console.ReadFlags(name()),
+			Name: "read", Usage: "print a template",
+			Flags: console.ReadFlags(name(), console.SwitchFlag("meta", "print the schema of its variables too")),
 			Action: s.aclAction("read the template", func(c *cli.Context, agent *client.Client) error {
 				if c.String("name") == "" {
 					return console.Usagef(c, "-name is missing")
@@ -154,7 +155,7 @@ func (s *commandSet) templateCommands() []*cli.Command {
 				if err != nil {
 					return err
 				}
-				return s.showACL(c, t, templateText(t))
+				return s.showACL(c, t, templateText(t, c.Bool("meta")))
 			}),
 		},
 		{
@@ -180,11 +181,14 @@ func (s *commandSet) templateCommands() []*cli.Command {
 	}
 }
 
-func templateText(t acl.Template) string {
+func templateText(t acl.Template, meta bool) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Name:         %s\nDescription:  %s\n", t.TemplateName, t.Description)
 	if t.Schema != "" {
 		text.WriteString("Variables:    name\n")
+	}
+	if t.Schema != "" && meta {
+		text.WriteString("Schema:\n" + t.Schema + "\n")
 	}
 	text.WriteString("Raw Template:\n" + t.Template)
 	return text.String()

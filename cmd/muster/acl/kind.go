@@ -85,6 +85,10 @@ func (k kind[T]) expandID(c *cli.Context, agent *client.Client, idPrefix string)
 		return idPrefix, nil
 	case k.name == tokenKind.name && idPrefix == "anonymous":
 		return acl.AnonymousID, nil
+	case k.name == policyKind.name && idPrefix == "global-management":
+		return acl.GlobalManagementID, nil
+	case k.name == policyKind.name && idPrefix == "builtin/global-read-only":
+		return acl.GlobalReadOnlyID, nil
 	}
 	rows, err := k.rows(agent).List(c.Context, console.Query(c))
 	if err != nil {

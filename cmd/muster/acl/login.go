@@ -36,6 +36,9 @@ func (s *commandSet) login(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
+	if kind := c.String("type"); kind != "" && kind != acl.TypeJWT && c.String("bearer-token-file") == "" {
+		return console.Usagef(c, "-type %s: %s", kind, console.OnlyJWT)
+	}
 	if err := requireFlags(c, "method", "bearer-token-file", "token-sink-file"); err != nil {
 		return err
 	}

@@ -80,7 +80,8 @@ func (s *commandSet) roleCommands() []*cli.Command {
 			}),
 		roleKind.read(s),
 		roleKind.update(s, "With -id, -name is the new name. Policies and identities are added. With -no-merge they replace all existing ones.",
-			roleKind.idFlags(append(slices.Clone(own), noMergeFlag())...),
+			roleKind.idFlags(append(slices.Clone(own), noMergeFlag(), replaceTemplateFlag(),
+				&cli.StringFlag{Name: "append-templated-policy", Usage: "also allow the permissions of the template `NAME`"})...),
 			func(c *cli.Context, agent *client.Client, r *acl.Role) error {
 				if c.Bool("no-merge") {
 					*r = acl.Role{ID: r.ID, Name: r.Name}
@@ -88,6 +89,16 @@ func (s *commandSet) roleCommands() []*cli.Command {
 				if c.IsSet("name") {
 					r.Name = c.String("name")
 				}
+
+				if err := replaceTemplates(c, &r.TemplatedPolicies); err != nil {
+					return err
+				}
+				added, err := templatesOf(c, "append-templated-policy")
+				if err != nil {
+					return err
+				}
+				r.TemplatedPolicies = append(r.TemplatedPolicies, added...)
+
 				return changeRole(c, agent, r)
 			}),
 		roleKind.delete(s),
@@ -157,14 +168,40 @@ func parseGrants(c *cli.Context, agent *client.Client, prefix string) (t acl.Tok
 		}
 		t.NodeIdentities = append(t.NodeIdentities, acl.NodeIdentity{NodeName: name, Datacenter: datacenter})
 	}
-	if name := c.String(prefix + "templated-policy"); name != "" {
-		variables, err := templateVariables(c)
-		if err != nil {
-			return t, err
-		}
-		t.TemplatedPolicies = []acl.TemplatedPolicy{{TemplateName: name, TemplateVariables: variables}}
+	t.TemplatedPolicies, err = templatesOf(c, prefix+"templated-policy")
+	return t, err
+}
+
+// templatesOf returns the templated policy that a flag names, or none.
+func templatesOf(c *cli.Context, flag string) ([]acl.TemplatedPolicy, error) {
+	name := c.String(flag)
+	if name == "" {
+		return nil, nil
 	}
-	return t, nil
+
+	variables, err := templateVariables(c)
+	if err != nil {
+		return nil, err
+	}
+	return []acl.TemplatedPolicy{{TemplateName: name, TemplateVariables: variables}}, nil
+}
+
+func replaceTemplateFlag() cli.Flag {
+	return &cli.StringFlag{Name: "replace-templated-policy", Usage: "replace all templated policies by the template `NAME`"}
+}
+
+// replaceTemplates applies -replace-templated-policy to the list of a token or role.
+func replaceTemplates(c *cli.Context, list *[]acl.TemplatedPolicy) error {
+	replacement, err := templatesOf(c, "replace-templated-policy")
+	if err != nil || replacement == nil {
+		return err
+	}
+	if c.String("templated-policy") != "" || c.String("append-templated-policy") != "" {
+		return console.Usagef(c, "-replace-templated-policy cannot be combined with another template: add that in a second update")
+	}
+
+	*list = replacement
+	return nil
 }
 
 // links returns links to the policies or roles that the flags name.

@@ -63,13 +63,13 @@ func (s *commandSet) setPrimary(c *cli.Context, agent *client.Client, query clie
 	if err != nil {
 		return err
 	}
-	if err := s.Show(c, out, func(w io.Writer) { printPrimaryResult(w, out) }); err != nil || out.Done || r.DryRun {
+	if err := s.ShowWithAdvice(c, out, func(w, advice io.Writer) { printPrimaryResult(w, advice, out) }); err != nil || out.Done || r.DryRun {
 		return err
 	}
 	return errors.New("nothing was changed: read the list, and add -force to continue")
 }
 
-func printPrimaryResult(w io.Writer, r api.ACLPrimaryResult) {
+func printPrimaryResult(w, advice io.Writer, r api.ACLPrimaryResult) {
 	for _, k := range r.Collisions {
 		outcome := "is not copied"
 		if k.CopiedAs != "" {
@@ -81,7 +81,7 @@ func printPrimaryResult(w io.Writer, r api.ACLPrimaryResult) {
 		fmt.Fprintln(w, "adds:", console.Cell(name))
 	}
 	if len(r.Added) > 0 {
-		fmt.Fprintln(w, "An added row may be a revoked one that a restore has brought back. Delete such rows in the primary.")
+		fmt.Fprintln(advice, "An added row may be a revoked one that a restore has brought back. Delete such rows in the primary.")
 	}
 	for _, name := range r.Changed {
 		fmt.Fprintln(w, "changes:", console.Cell(name))

@@ -22,7 +22,7 @@ func (s *commandSet) tokenCommands() []*cli.Command {
 		s.tokenReadCommand(),
 		tokenKind.update(s, "A list replaces that of the token, and -append-... adds to it. Settings without a flag stay unchanged.",
 			slices.Concat(tokenKind.idFlags(
-				&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the token"}, variableFlag(),
+				&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the token"}, variableFlag(), replaceTemplateFlag(),
 				console.SwitchFlag("merge-policies", "add policies, as -append-policy-name does"), console.SwitchFlag("merge-roles", "add roles"),
 				console.SwitchFlag("merge-service-identities", "add service identities"), console.SwitchFlag("merge-node-identities", "add node identities"),
 			), grantFlags("", true), grantFlags("append-", true)), changeToken),
@@ -56,7 +56,7 @@ func changeToken(c *cli.Context, agent *client.Client, t *acl.Token) error {
 	t.ServiceIdentities = updateList(c.Bool("merge-service-identities"), t.ServiceIdentities, set.ServiceIdentities, add.ServiceIdentities)
 	t.NodeIdentities = updateList(c.Bool("merge-node-identities"), t.NodeIdentities, set.NodeIdentities, add.NodeIdentities)
 	t.TemplatedPolicies = updateList(false, t.TemplatedPolicies, set.TemplatedPolicies, add.TemplatedPolicies)
-	return nil
+	return replaceTemplates(c, &t.TemplatedPolicies)
 }
 
 func (s *commandSet) tokenReadCommand() *cli.Command {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
@@ -54,13 +53,19 @@ func (s *commandSet) info(c *cli.Context) error {
 
 	delete(self.Stats, string(stats.CodesGroup))
 	return s.Show(c, self.Stats, func(w io.Writer) {
+		indent := "    "
+		if s.CalledAsConsul() {
+			// Scripts ignore the groups. `consul info | awk '/leader =/ {print $3}'` must print "true", and no address after
+			// it. So the figures are left out whose names Consul has in another group.
+			stats.Values(self.Stats).Delete(stats.RaftLeader, stats.FeedServer, stats.DifferingServer, stats.StoredServices)
+			indent = "\t"
+		}
+
 		for _, group := range slices.Sorted(maps.Keys(self.Stats)) {
 			fmt.Fprintf(w, "%s:\n", group)
-			tw := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)
 			for _, key := range slices.Sorted(maps.Keys(self.Stats[group])) {
-				fmt.Fprintf(tw, "    %s\t= %s\n", key, self.Stats[group][key])
+				fmt.Fprintf(w, "%s%s = %s\n", indent, key, self.Stats[group][key])
 			}
-			_ = tw.Flush() // fails only if w does, and Run reports that
 		}
 	})
 }

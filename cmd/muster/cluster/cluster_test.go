@@ -34,7 +34,7 @@ agent:
     checks = 3
 raft:
     last_log_index = 17
-    term           = 2
+    term = 2
 `},
 		{Args: "info -format json", Responses: self, Requests: "GET /v1/agent/self", Stdout: `
 {

@@ -30,7 +30,7 @@ func (s *commandSet) membersCommand() *cli.Command {
 			console.SwitchFlag("wan", "list the servers of all datacenters"),
 			&cli.StringFlag{Name: "status", Value: ".*", Usage: "list only members whose status matches `REGEXP`: alive, leaving, left, failed"},
 			console.SwitchFlag("detailed", "print every tag"),
-			segmentFlag(), console.FilterFlag(),
+			console.FilterFlag(),
 			console.FormatFlag(),
 		),
 		Action: s.members,
@@ -41,7 +41,7 @@ func (s *commandSet) members(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
-	status, err := regexp.Compile("^(?:" + c.String("status") + ")$")
+	status, err := statusPattern(c.String("status"))
 	if err != nil {
 		return console.Usagef(c, "-status: %v", err)
 	}
@@ -66,35 +66,33 @@ func (s *commandSet) members(c *cli.Context) error {
 		return errors.New(s.NoResults(fmt.Sprintf("no member matches -status %q and the filter", c.String("status"))))
 	}
 	slices.SortFunc(members, func(a, b api.AgentMember) int { return cmp.Compare(a.Name, b.Name) })
-	return s.Show(c, members, func(w io.Writer) {
+	return s.ShowWithAdvice(c, members, func(w, advice io.Writer) {
 		if c.Bool("detailed") {
 			console.Table(w, memberTagRows(members))
 		} else {
 			console.Table(w, memberRows(members))
 		}
+
 		if names := client.NoServer(members); len(names) > 0 {
-			fmt.Fprintf(w, "\nAlive, but without a connection to any server: %s. `muster doctor` says what to do.\n", strings.Join(names, ", "))
+			fmt.Fprintf(advice, "\nAlive, but without a connection to any server: %s. `muster doctor` says what to do.\n", strings.Join(names, ", "))
 		}
 		if lost := doctor.LostDatacenters(others); len(lost) > 0 {
-			fmt.Fprintf(w, "\nOut of reach: %s. `muster doctor` says what to do.\n", strings.Join(lost, "; "))
+			fmt.Fprintf(advice, "\nOut of reach: %s. `muster doctor` says what to do.\n", strings.Join(lost, "; "))
 		}
 		if groups := client.Histories(members); len(groups) > 1 && !c.Bool("wan") {
-			fmt.Fprintf(w, "\nServers hold different data: %v. `muster doctor` says what to do.\n", groups)
+			fmt.Fprintf(advice, "\nServers hold different data: %v. `muster doctor` says what to do.\n", groups)
 		}
 	})
 }
 
-// segmentFlag returns a flag of Consul Enterprise. muster has no segments, so it accepts only "_all".
-func segmentFlag() cli.Flag {
-	return &cli.StringFlag{
-		Name: "segment", Value: "_all", Usage: "accepted for compatibility with Consul: `_all`", Hidden: true,
-		Action: func(c *cli.Context, segment string) error {
-			if segment != "" && segment != "_all" {
-				return console.Usagef(c, "-segment %q: there are no segments", segment)
-			}
-			return nil
-		},
+// statusPattern compiles -status. It matches whole names, so "l.*" does not select "alive". A pattern that fits no whole
+// name, such as "fail", matches anywhere, as in Consul.
+func statusPattern(text string) (*regexp.Regexp, error) {
+	whole, err := regexp.Compile("^(?:" + text + ")$")
+	if err != nil || slices.ContainsFunc([]string{"alive", "leaving", "left", "failed"}, whole.MatchString) {
+		return whole, err
 	}
+	return regexp.Compile(text)
 }
 
 func memberRows(members []api.AgentMember) [][]string {

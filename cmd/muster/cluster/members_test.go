@@ -23,9 +23,14 @@ zed    10.0.0.9:8301   failed  client  0.1.0  2         dc1
 		{Args: "members --status=fail.*|left -wan", Responses: both, Requests: wanRequests, Stdout: `
 Node  Address        Status  Type    Build  Protocol  DC
 zed   10.0.0.9:8301  failed  client  0.1.0  2         dc1
-
+`, Stderr: `
 Out of reach: eu since 2026-12-23T15:00:00Z (there is no copy of its catalog); us since 2026-12-23T16:00:00Z (the copy of its catalog is 1m5s old). ` + "`muster doctor`" + ` says what to do.
 `},
+		{Args: "members -status fail", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
+Node  Address        Status  Type    Build  Protocol  DC
+zed   10.0.0.9:8301  failed  client  0.1.0  2         dc1
+`},
+		{Args: "members -status l.*", Responses: both, Requests: "GET /v1/agent/members", Code: 1, Stderr: "no member matches"},
 		{Args: "members -detailed -status alive", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
 Node   Address         Status  Tags
 alpha  [fd00::1]:8301  alive   build=0.1.0,dc=dc1,role=consul,vsn=2
@@ -92,7 +97,7 @@ func TestMembersFilters(t *testing.T) {
 Node    Address        Status   Type    Build  Protocol  DC
 n1.dc1  10.0.0.1:8302  leaving  server                   dc1
 `},
-		{Args: "members -segment alpha", Code: 2, Stderr: `-segment "alpha": there are no segments`},
+		{Args: "members -segment alpha", Code: 2, Stderr: `-segment: there are no segments`},
 	} {
 		e.Check(t, program)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/terminal"
 )
 
 // AgentFlags returns a command's own flags, followed by those for connecting to an agent.
@@ -75,7 +74,9 @@ func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
 func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	cfg.Addr = addr
-	cfg.Warn = func(text string) { fmt.Fprintln(con.Stderr, "Warning:", terminal.Printable(text)) }
+	cfg.Warn = func(text string) { con.Warnf("%s", text) }
+	con.warnOfTenancy()
+
 	var err error
 	if cfg.Secure, err = con.boolEnv(c, "HTTP_SSL", false); err != nil {
 		return nil, err
@@ -126,11 +127,15 @@ func tokenFileFlag() cli.Flag {
 	return &cli.StringFlag{Name: "token-file", Usage: "read the token from `FILE`; overrides -token (or MUSTER_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE)"}
 }
 
-// namedToken returns the token that the user has named, or "". As in Consul, a token file overrides a token, whether they
-// come from flags or variables.
+// namedToken returns the token that the user has named, or "". A token file overrides a token, whether they come from
+// flags or variables. In a current Consul, -token overrides the file of a variable.
 func (con *Console) namedToken(c *cli.Context) (string, error) {
 	if file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE"); file != "" {
-		return readToken(file, from)
+		token, err := readToken(file, from)
+		if flag := c.String("token"); flag != "" && flag != token && c.String("token-file") == "" {
+			con.Warnf("%s overrides -token: unset it, or write -token-file", from)
+		}
+		return token, err
 	}
 	token, _ := con.Setting(c, "token", "HTTP_TOKEN")
 	return token, nil

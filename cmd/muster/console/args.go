@@ -103,6 +103,10 @@ var consulAlternatives = map[string]string{
 	"troubleshoot":    "Use \"muster doctor\" for the agent and the cluster, and \"muster why NAME\" for one name",
 	"operator area":   "muster has no network areas. Connect datacenters with \"muster join -wan\"",
 	"services export": "muster has no peerings. Connected datacenters see each other's services: \"muster join -wan\"",
+
+	"operator utilization":       "muster needs no license. \"muster operator usage instances\" counts nodes and services",
+	"services exported-services": "muster has no peerings. Connected datacenters see all of \"muster catalog services\"",
+	"snapshot decode":            "Use \"muster snapshot inspect\", or restore the snapshot into \"muster agent -dev\" and read it there",
 }
 
 // unknownCommand returns the usage error for an unknown command.
@@ -155,7 +159,7 @@ func commandWith(commands []*cli.Command, name string) string {
 
 func flagNames(c *cli.Command) []string {
 	var names []string
-	for _, f := range c.Flags {
+	for _, f := range c.VisibleFlags() {
 		names = append(names, f.Names()...)
 	}
 	return names

@@ -53,6 +53,9 @@ type Console struct {
 	log     logWriter      // replaces standard error, or nil
 }
 
+// CalledAsConsul reports whether the program is installed under Consul's name, for scripts that were written for Consul.
+func (con *Console) CalledAsConsul() bool { return con.Name == "consul" }
+
 // logWriter may buffer writes. Close flushes them.
 type logWriter interface {
 	io.Writer
@@ -108,6 +111,7 @@ func (p Program) app(con *Console) *cli.App {
 		OnUsageError:              onUsageError,
 		Action:                    func(c *cli.Context) error { return p.root(con, c) },
 	}
+	con.addConsulFlags(app.Commands, "")
 	prepare(app.Commands, con.Name)
 	return app
 }

@@ -171,7 +171,7 @@ func (s *commandSet) keyDeleteCommand() *cli.Command {
 			}
 			fmt.Fprintf(s.Stdout, "Key %q is deleted\n", name)
 			if left > 0 {
-				fmt.Fprintf(s.Stdout, "%d records of it stay; \"%s dns records delete -key %s\" deletes them\n", left, s.Name, name)
+				fmt.Fprintf(s.Stderr, "%d records of it stay; \"%s dns records delete -key %s\" deletes them\n", left, s.Name, name)
 			}
 			return nil
 		},

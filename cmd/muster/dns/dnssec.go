@@ -68,12 +68,12 @@ func (s *commandSet) dnssecStatusCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return s.Show(c, status, func(w io.Writer) { printDNSSEC(w, status) })
+			return s.ShowWithAdvice(c, status, func(w, advice io.Writer) { printDNSSEC(w, advice, status) })
 		}),
 	}
 }
 
-func printDNSSEC(w io.Writer, d *api.DNSSEC) {
+func printDNSSEC(w, advice io.Writer, d *api.DNSSEC) {
 	if !d.Signed {
 		fmt.Fprintln(w, "The DNS zones are not signed.")
 		return
@@ -94,7 +94,7 @@ func printDNSSEC(w io.Writer, d *api.DNSSEC) {
 		fmt.Fprintf(w, "%s is signed\n", z.Name)
 	}
 	if d.Restored {
-		fmt.Fprintln(w, "The keys come from a snapshot that was restored. See whether resolvers have the trust anchors of `muster dnssec ds`.")
+		fmt.Fprintln(advice, "The keys come from a snapshot that was restored. See whether resolvers have the trust anchors of `muster dnssec ds`.")
 	}
 }
 
@@ -157,10 +157,10 @@ func (s *commandSet) dnssecDisableCommand() *cli.Command {
 			if !status.Signed {
 				return errors.New("the DNS zones are not signed")
 			}
-			fmt.Fprintln(s.Stdout, "Remove these trust anchors from all resolvers, reload them, and wait for a day if a parent zone has a DS record.")
-			fmt.Fprintln(s.Stdout, "Where `muster resolver apply` wrote them, `muster resolver apply -no-trust-anchors` removes them.")
+			fmt.Fprintln(s.Stderr, "Remove these trust anchors from all resolvers, reload them, and wait for a day if a parent zone has a DS record.")
+			fmt.Fprintln(s.Stderr, "Where `muster resolver apply` wrote them, `muster resolver apply -no-trust-anchors` removes them.")
 			printAnchors(s.Stdout, status.Zones, "")
-			fmt.Fprintln(s.Stdout, "\nThen: muster dnssec disable -anchors-removed")
+			fmt.Fprintln(s.Stderr, "\nThen: muster dnssec disable -anchors-removed")
 			return nil
 		}),
 	}

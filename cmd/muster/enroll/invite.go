@@ -198,13 +198,13 @@ func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node strin
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, `%[2]s is revoked: its certificate and its token no longer work.
-It still has the gossip key, with which it can take instances out of DNS. Stop its agent, run "%[1]s force-leave %[2]s", and replace the key:
+	fmt.Fprintf(s.Stdout, "%s is revoked: its certificate and its token no longer work.\n", h.Node)
+	fmt.Fprintf(s.Stderr, `It still has the gossip key, with which it can take instances out of DNS. Stop its agent, run "%[1]s force-leave %[2]s", and replace the key:
   NEW=$(%[1]s keygen); %[1]s keyring -install "$NEW"; %[1]s keyring -use "$NEW"
   %[1]s keyring -list; %[1]s keyring -remove OLD
 `, s.Name, h.Node)
 	if h.Role == string(enrolment.Server) {
-		fmt.Fprintf(s.Stdout, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
+		fmt.Fprintf(s.Stderr, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
 	}
 	s.nameHoldsOf(c, agent, h.Node)
 	return nil
@@ -218,10 +218,10 @@ func (s *commandSet) nameHoldsOf(c *cli.Context, agent *client.Client, node stri
 	}
 	holds = slices.DeleteFunc(holds, func(h api.Hold) bool { return !catalog.EqualFold(h.Host, node) })
 	if len(holds) > 0 {
-		fmt.Fprintln(s.Stdout, "The holds that it has set stay. Lift those that you do not want:")
+		fmt.Fprintln(s.Stderr, "The holds that it has set stay. Lift those that you do not want:")
 	}
 	for _, h := range holds {
-		fmt.Fprintf(s.Stdout, "  %s %s\n", s.Name, terminal.Printable(doctor.LiftArguments(h.Selection)))
+		fmt.Fprintf(s.Stderr, "  %s %s\n", s.Name, terminal.Printable(doctor.LiftArguments(h.Selection)))
 	}
 }
 
@@ -233,8 +233,8 @@ func (s *commandSet) revokeDatacenter(c *cli.Context, agent *client.Client) erro
 	if err := agent.RevokeDatacenter(c.Context, name); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, `The datacenter %[2]s is revoked here. Run this command in each other datacenter too.
-It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and replace the key.
+	fmt.Fprintf(s.Stdout, "The datacenter %s is revoked here. Run this command in each other datacenter too.\n", name)
+	fmt.Fprintf(s.Stderr, `It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and replace the key.
 If it shared this datacenter's CA, first run "%[1]s tls ca replace".
 `, s.Name, name)
 	return nil

@@ -31,12 +31,12 @@ func (s *commandSet) datacenterListCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return s.Show(c, all, func(w io.Writer) { printDatacenters(w, all) })
+			return s.ShowWithAdvice(c, all, func(w, advice io.Writer) { printDatacenters(w, advice, all) })
 		}),
 	}
 }
 
-func printDatacenters(w io.Writer, all []api.Datacenter) {
+func printDatacenters(w, advice io.Writer, all []api.Datacenter) {
 	rows := [][]string{{"Datacenter", "State", "Copy's Age", "RTT", "Servers"}}
 	for _, d := range all {
 		state := "ok"
@@ -59,7 +59,7 @@ func printDatacenters(w io.Writer, all []api.Datacenter) {
 			if o.Leader != "" {
 				what = "belongs to a second cluster that is called " + d.Name
 			}
-			fmt.Fprintf(w, "%s %s (history %s, not %s): it is not asked\n", o.Name, what, o.History, d.History)
+			fmt.Fprintf(advice, "%s %s (history %s, not %s): it is not asked\n", o.Name, what, o.History, d.History)
 		}
 	}
 }

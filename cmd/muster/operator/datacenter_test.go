@@ -21,7 +21,7 @@ us          ok                               20ms        80ms  s1.us s9.us
 ap          lost since 2026-01-02 03:04:05Z  1h0m0s      -     s1.ap
 eu          maintenance: new disks           10ms        -     s1.eu
 new         never reached                    -           -     -
-s9.us belongs to a second cluster that is called us (history 99999999, not 0a1b2c3d): it is not asked
+`, Stderr: `s9.us belongs to a second cluster that is called us (history 99999999, not 0a1b2c3d): it is not asked
 `},
 		{Args: "operator datacenter maint -enable -reason disks us", Responses: map[string]string{maint + "enable=true&name=us&reason=disks": "200 true"},
 			Requests: maint + "enable=true&name=us&reason=disks", Stdout: "Datacenter \"us\" is now out of failover\n"},

@@ -81,9 +81,9 @@ func (s *commandSet) brakeListCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return s.Show(c, brakes, func(w io.Writer) {
+			return s.ShowWithAdvice(c, brakes, func(w, advice io.Writer) {
 				if len(brakes) == 0 {
-					fmt.Fprintln(w, "No brake is active.")
+					fmt.Fprintln(advice, "No brake is active.")
 					return
 				}
 				rows := [][]string{{"Service", "Failed", "Of", "Allowed", "Since Index", "Lifted"}}

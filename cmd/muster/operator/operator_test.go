@@ -164,7 +164,7 @@ func TestOperatorBrake(t *testing.T) {
 Service  Failed  Of  Allowed  Since Index  Lifted
 web      3       4   50%      812          false
 `},
-		{Args: "operator brake list", Responses: map[string]string{list: "200 []"}, Requests: list, Stdout: "No brake is active.\n"},
+		{Args: "operator brake list", Responses: map[string]string{list: "200 []"}, Requests: list, Stderr: "No brake is active.\n"},
 		{Args: "operator brake lift web", Responses: map[string]string{lift: "200 true"}, Requests: lift, Stdout: "The brake of service \"web\" is lifted\n"},
 		{Args: "operator brake lift web", Responses: map[string]string{lift: `404 service "web" has no active brake`}, Requests: lift, Code: 1, Stderr: "has no active brake"},
 		{Args: "operator brake lift", Code: 2, Stderr: "name of a service"},

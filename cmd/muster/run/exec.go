@@ -45,6 +45,7 @@ func (s *commandSet) execCommand() *cli.Command {
 			console.SwitchFlag("verbose", "also report when nodes start"),
 			console.SwitchFlag("shell", "run the command with /bin/sh"),
 			&cli.StringFlag{Name: "prefix", Value: execPrefix, Usage: "`PREFIX` of the keys in which nodes answer"},
+			console.DatacenterFlag(),
 		),
 		Action: s.exec,
 	}
@@ -91,8 +92,28 @@ func (s *commandSet) job(c *cli.Context) (*execJob, error) {
 		job.Command = strings.Join(args, " ")
 	default:
 		job.Args = args
+		if word := shellSyntaxIn(args); word != "" && !c.IsSet("shell") {
+			s.Warnf("no shell interprets %q: write -shell for one, or -shell=false to pass it as it is", word)
+		}
 	}
 	return job, nil
+}
+
+// shellSyntaxIn returns the first argument that seems to be written for a shell, or "". Consul uses one by default.
+func shellSyntaxIn(args []string) string {
+	if strings.ContainsAny(args[0], " \t=") { // a whole command line, or a variable
+		return args[0]
+	}
+	if slices.Contains([]string{"sh", "bash", "dash", "zsh"}, path.Base(args[0])) {
+		return ""
+	}
+
+	for _, arg := range args {
+		if strings.ContainsAny(arg, "*?[$`|&;<>\\\"'\n") || strings.HasPrefix(arg, "~") {
+			return arg
+		}
+	}
+	return ""
 }
 
 // whoami returns user@host for the logs of the nodes. The value is not authenticated.
@@ -118,13 +139,18 @@ func (s *commandSet) exec(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	session, err := holdSession(ctx, agent, client.Session{Name: "remote execution for " + job.User, Delete: true})
+
+	agent, node, err := sessionClient(ctx, agent, c.String("datacenter"))
+	if err != nil {
+		return err
+	}
+	session, err := holdSession(ctx, agent, client.Session{Name: "remote execution for " + job.User, Node: node, Delete: true})
 	if err != nil {
 		return err
 	}
 	r := &execReport{
 		agent: agent, base: path.Join(strings.Trim(c.String("prefix"), "/"), session.id), wait: job.Wait, timeout: job.Timeout, verbose: c.Bool("verbose"),
-		stdout: s.Stdout, status: s.StatusLine(), nodes: map[string]*execNode{}, seen: map[string]bool{},
+		stdout: s.Stdout, status: s.StatusLine(), nodes: map[string]*execNode{}, seen: map[string]bool{}, remote: node != "",
 	}
 	err = s.submitJob(session.ctx, c, agent, job, session.id)
 	if err == nil {
@@ -169,6 +195,7 @@ type execReport struct {
 	base           string // prefix of the job's keys
 	wait, timeout  time.Duration
 	verbose        bool
+	remote         bool // the nodes are in another datacenter, so the agent does not see them fail
 	stdout         io.Writer
 	status         *console.StatusLine
 	nodes          map[string]*execNode
@@ -235,7 +262,7 @@ const memberCheckInterval = 2 * time.Second
 
 // checkMembers marks the nodes that failed or left.
 func (r *execReport) checkMembers(ctx context.Context) error {
-	if time.Since(r.membersChecked) < memberCheckInterval {
+	if r.remote || time.Since(r.membersChecked) < memberCheckInterval {
 		return nil
 	}
 	members, err := r.agent.Members(ctx, false, "")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
@@ -55,6 +56,8 @@ func (s *commandSet) lock(c *cli.Context) error {
 	switch {
 	case prefix == "":
 		return console.Usagef(c, "PREFIX is missing")
+	case !utf8.ValidString(prefix):
+		return console.Usagef(c, "PREFIX is not UTF-8")
 	case c.NArg() < 2:
 		return console.Usagef(c, "COMMAND is missing")
 	case c.Int("n") < 1:
@@ -72,7 +75,7 @@ func (s *commandSet) lock(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	agent, node, err := lockClient(ctx, agent, c.String("datacenter"))
+	agent, node, err := sessionClient(ctx, agent, c.String("datacenter"))
 	if err != nil {
 		return err
 	}
@@ -166,28 +169,4 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 		}
 	}
 	return false
-}
-
-// lockClient returns the client for locks in a datacenter, and the node for their session. An empty node means the
-// agent's own. A session needs a node in its datacenter, so a remote lock uses one of the servers there.
-func lockClient(ctx context.Context, agent *client.Client, dc string) (remote *client.Client, node string, err error) {
-	if dc == "" {
-		return agent, "", nil
-	}
-	self, err := agent.Self(ctx)
-	if err != nil {
-		return nil, "", err
-	}
-	if strings.EqualFold(self.Config.Datacenter, dc) {
-		return agent, "", nil
-	}
-	remote = agent.In(dc)
-	servers, err := remote.Health(ctx, "consul", true, client.Query{})
-	if err != nil {
-		return nil, "", fmt.Errorf("datacenter %s: %w", dc, err)
-	}
-	if len(servers) == 0 {
-		return nil, "", fmt.Errorf("datacenter %s has no healthy server", dc)
-	}
-	return remote, servers[0].Node.Node, nil
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"strings"
 	"testing"
 
 	"muster/cmd/muster/console"
@@ -16,9 +17,32 @@ func TestExecCommandLine(t *testing.T) {
 		{Args: "exec -wait 0s true", Code: 2, Stderr: "-wait and -timeout must be more than 0"},
 		{Args: "exec -prefix / true", Code: 2, Stderr: "-prefix is empty"},
 		{Args: "exec - x", Code: 2, Stderr: `unexpected argument "x" after -`},
+		{Args: "exec -datacenter us true", Code: 1, Stderr: "datacenter us has no healthy server",
+			Responses: map[string]string{"GET /v1/agent/self": "200 {}", "GET /v1/health/service/consul?passing=&dc=us": "200 []"},
+			Requests:  "GET /v1/agent/self\nGET /v1/health/service/consul?passing=&dc=us"},
 		{Args: "exec -", Code: 1, Stderr: "the script is empty"},
 	} {
 		e.Check(t, program)
+	}
+}
+
+func TestExecWarnsOfShellSyntax(t *testing.T) {
+	env := map[string]string{"CONSUL_HTTP_ADDR": consoletest.NewAgent(t, nil).Addr}
+	for line, want := range map[string]bool{
+		"exec rm -f cache/*":             true,
+		"exec df_-h":                     true,
+		"exec echo $HOME":                true,
+		"exec ls ~/logs":                 true,
+		"exec uptime":                    false,
+		"exec logger --tag=a two_words":  false,
+		"exec /bin/sh -c ls_*":           false,
+		"exec -shell ls *":               false,
+		"exec -shell=false find -name *": false,
+	} {
+		_, stderr, _ := consoletest.Run(t, program, "", env, consoletest.SplitArgs(line)...)
+		if got := strings.Contains(stderr, "write -shell"); got != want {
+			t.Errorf("%s: warns = %t, want %t: %s", line, got, want, stderr)
+		}
 	}
 }
 
@@ -69,6 +93,10 @@ func TestWatch(t *testing.T) {
 			Stdout: watchedPair + "\nCONSUL_INDEX=7\n", Code: 1, Stderr: "the handler ended with exit code 3"},
 		{Args: "watch -type key -key web/a -shell=false false ;", Responses: one, Requests: "GET /v1/kv/web/a", Code: 1, Stderr: "the handler ended with exit code 1"},
 		{Args: "watch -type key -key web/a -shell=false /no/such/program", Responses: one, Requests: "GET /v1/kv/web/a", Code: 1, Stderr: "handler: fork/exec /no/such/program"},
+		{Args: "watch -type keyprefix -prefix /", Responses: map[string]string{"GET /v1/kv/?recurse=": "200 []"},
+			Requests: "GET /v1/kv/?recurse=", Stdout: "[]\n"},
+		{Args: "watch -type service -service web -passingonly true cat", Requests: "GET /v1/health/service/web?passing=",
+			Code: 1, Stderr: "write -passingonly=true"},
 		{Args: "watch", Code: 2, Stderr: "-type is missing"},
 		{Args: "watch -type keys", Code: 2, Stderr: `-type "keys" is not one of checks, event, key`},
 		{Args: "watch -type key", Code: 2, Stderr: "-key is missing"},

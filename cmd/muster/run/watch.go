@@ -29,7 +29,7 @@ func (s *commandSet) watchCommand() *cli.Command {
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "type", Usage: "what to watch: one of `TYPE` " + strings.Join(watch.Types(), ", ")},
 			&cli.StringFlag{Name: "key", Usage: "`KEY` to watch (key)"},
-			&cli.StringFlag{Name: "prefix", Usage: "`PREFIX` of keys to watch (keyprefix)"},
+			&cli.StringFlag{Name: "prefix", Usage: "`PREFIX` of keys to watch; / for all (keyprefix)"},
 			&cli.StringFlag{Name: "service", Usage: "`NAME` of the service (service, checks)"},
 			&cli.StringSliceFlag{Name: "tag", Usage: "only instances with `TAG`; may be repeated (service)"},
 			console.SwitchFlag("passingonly", "only instances whose checks all pass (service)"),
@@ -51,6 +51,12 @@ func shellFlag() cli.Flag {
 const watchDebounce = 100 * time.Millisecond
 
 func (s *commandSet) watch(c *cli.Context) error {
+	// In Consul, -passingonly takes the next argument as its value.
+	first := c.Args().First()
+	if _, err := strconv.ParseBool(first); err == nil && c.IsSet("passingonly") {
+		s.Warnf("%q is taken as the handler: if it is the value of -passingonly, write -passingonly=%s", first, first)
+	}
+
 	plan := watch.Plan{
 		Type: c.String("type"), Key: c.String("key"), Prefix: c.String("prefix"), Service: c.String("service"), Tags: c.StringSlice("tag"),
 		PassingOnly: c.Bool("passingonly"), State: c.String("state"), Name: c.String("name"), Filter: c.String("filter"),

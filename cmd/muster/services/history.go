@@ -67,10 +67,10 @@ func (s *commandSet) history(c *cli.Context) error {
 	if err != nil {
 		return explainMissingHistory(err)
 	}
-	return s.Show(c, h, func(w io.Writer) {
-		printHistory(w, h, which, now)
+	return s.ShowWithAdvice(c, h, func(w, advice io.Writer) {
+		printHistory(w, advice, h, which, now)
 		if len(h.Events) == 0 {
-			fmt.Fprintln(w, s.NoResults("No events match."+serviceHint(which.Service)))
+			fmt.Fprintln(advice, s.NoResults("No events match."+serviceHint(which.Service)))
 		}
 	})
 }
@@ -144,10 +144,7 @@ const onlyPassingNote = "An agent whose dns_config.only_passing differs from the
 // lateAfter is how far behind a server may be before the output says so.
 const lateAfter = 3 * time.Second
 
-func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now time.Time) {
-	if which.Since.Before(h.Begins) {
-		fmt.Fprintf(w, "The history of %s begins at %s.\n", h.Server, clock(h.Begins, now))
-	}
+func printHistory(w, advice io.Writer, h *api.History, which client.HistoryFilter, now time.Time) {
 	var rows [][]string
 	for i := range h.Events {
 		e := &h.Events[i]
@@ -155,13 +152,17 @@ func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now t
 		rows = append(rows, []string{clock(e.Time, now), terminal.Printable(subjectOf(e)), action, terminal.Printable(withAuthor(detail, e.By))})
 	}
 	console.Table(w, rows)
+
+	if which.Since.Before(h.Begins) {
+		fmt.Fprintf(advice, "The history of %s begins at %s.\n", h.Server, clock(h.Begins, now))
+	}
 	if slices.ContainsFunc(h.Events, func(e api.HistoryEvent) bool {
 		return e.Action == api.ActionLeftDNS || e.Action == api.ActionEnteredDNS
 	}) {
-		fmt.Fprintln(w, onlyPassingNote)
+		fmt.Fprintln(advice, onlyPassingNote)
 	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
-		fmt.Fprintf(w, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)
+		fmt.Fprintf(advice, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)
 	}
 }
 

@@ -48,18 +48,23 @@ func TestPrintHistory(t *testing.T) {
 		{Time: at, Kind: api.HistoryNode, Action: api.ActionRegistered, Node: "host3", By: &api.HistoryAuthor{Accessor: "a", Agent: "host3"}},
 		{Time: at, Kind: api.HistoryLeader, Action: api.ActionLost},
 	}}
-	want := `The history of s1 begins at 2026-02-28 11:00:00.
-11:00:00  web-2 on host7     gap         older events are dropped (9)
+	want := `11:00:00  web-2 on host7     gap         older events are dropped (9)
 11:00:00  a1 (web) on host3  left DNS    maintenance  [2J, by token deploy from 10.0.0.8 at host3
 11:00:00  web                outage      no healthy instance for 41 s
 11:00:00  keys app/*         deleted     3 keys, recursively, through 10.0.0.9
 11:00:00  node host3         registered  by the agent on host3
 11:00:00  leader             lost
+`
+	wantAdvice := `The history of s1 begins at 2026-02-28 11:00:00.
 An agent whose dns_config.only_passing differs from the servers' may have answered differently.
 The history ends at 11:59:00: s1 has not heard from a leader since then.
 `
-	var got strings.Builder
-	if printHistory(&got, h, client.HistoryFilter{}, noon); got.String() != want {
+	var got, advice strings.Builder
+	printHistory(&got, &advice, h, client.HistoryFilter{}, noon)
+	if advice.String() != wantAdvice {
+		t.Errorf("advice:\n%s\nwant:\n%s", &advice, wantAdvice)
+	}
+	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}
 }
@@ -111,7 +116,7 @@ An agent whose dns_config.only_passing differs from the servers' may have answer
 		{Args: why, Requests: explain, Responses: map[string]string{explain: `200 {"Name": "n1.node.consul.", "Names": [{"Node": "n1"}]}`}, Stderr: "history -node NAME", Code: 1},
 		{Args: "why web -at night", Stderr: `-at: "night" is no time`, Code: 2},
 		{Args: "history web -key app/", Stderr: "-key cannot be combined", Code: 2},
-		{Args: "history -key /app/", Requests: "GET /v1/history?key=app%2F&limit=200", Responses: map[string]string{"GET /v1/history?key=app%2F&limit=200": `200 {"Ends": "2999-01-01T00:00:00Z"}`}, Stdout: "No events match.\n"},
+		{Args: "history -key /app/", Requests: "GET /v1/history?key=app%2F&limit=200", Responses: map[string]string{"GET /v1/history?key=app%2F&limit=200": `200 {"Ends": "2999-01-01T00:00:00Z"}`}, Stderr: "No events match.\n"},
 		{Args: "history web", Requests: "GET /v1/history?limit=200&service=web", Responses: map[string]string{"GET /v1/history?limit=200&service=web": "404 not found"}, Stderr: "keeps no history", Code: 1},
 	} {
 		t.Run(e.Args, func(t *testing.T) { e.Check(t, program) })

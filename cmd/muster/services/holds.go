@@ -104,7 +104,7 @@ func (s *commandSet) setHold(c *cli.Context, agent *client.Client, selected api.
 	if err != nil {
 		return err
 	}
-	if err := s.Show(c, preview, func(w io.Writer) { printPreview(w, preview) }); err != nil {
+	if err := s.ShowWithAdvice(c, preview, func(w, advice io.Writer) { printPreview(w, advice, preview) }); err != nil {
 		return err
 	}
 	var emptied []string
@@ -130,7 +130,7 @@ func (s *commandSet) setHold(c *cli.Context, agent *client.Client, selected api.
 	return err
 }
 
-func printPreview(w io.Writer, p *api.HoldPreview) {
+func printPreview(w, advice io.Writer, p *api.HoldPreview) {
 	rows := [][]string{{"Service", "Selected", "Healthy now", "Healthy after", "Nodes"}}
 	for _, e := range p.Services {
 		rows = append(rows, []string{e.Service, strconv.Itoa(e.Selected), strconv.Itoa(e.Healthy + e.Left), strconv.Itoa(e.Left), firstFew(e.Nodes)})
@@ -148,9 +148,9 @@ func printPreview(w io.Writer, p *api.HoldPreview) {
 		}
 	}
 	if p.Partial {
-		fmt.Fprintln(w, "The hold also selects services or nodes that this token may not read.")
+		fmt.Fprintln(advice, "The hold also selects services or nodes that this token may not read.")
 	} else if len(p.Services) == 0 {
-		fmt.Fprintln(w, "No instance matches now. Check the spelling, unless the hold is for instances that register later.")
+		fmt.Fprintln(advice, "No instance matches now. Check the spelling, unless the hold is for instances that register later.")
 	}
 }
 
@@ -176,9 +176,9 @@ func (s *commandSet) listHolds(c *cli.Context, agent *client.Client) error {
 	if err != nil {
 		return explainMissingHolds(err)
 	}
-	return s.Show(c, holds, func(w io.Writer) {
+	return s.ShowWithAdvice(c, holds, func(w, advice io.Writer) {
 		if len(holds) == 0 {
-			fmt.Fprintln(w, s.NoResults("There are no holds."))
+			fmt.Fprintln(advice, s.NoResults("There are no holds."))
 		}
 		printHolds(w, holds)
 	})

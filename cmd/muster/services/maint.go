@@ -106,14 +106,14 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 			found = append(found, checks[id])
 		}
 	}
-	return s.Show(c, found, func(w io.Writer) {
+	return s.ShowWithAdvice(c, found, func(w, advice io.Writer) {
 		holds, known := s.availableHolds(c, agent)
 		none := "Nothing is in maintenance."
 		if !known {
 			none = "The agent has no maintenance of its own. A hold may still apply."
 		}
 		if len(found)+len(holds) == 0 {
-			fmt.Fprintln(w, s.NoResults(none))
+			fmt.Fprintln(advice, s.NoResults(none))
 		}
 		printHolds(w, holds)
 		for i, check := range found {
@@ -121,9 +121,9 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 				fmt.Fprintln(w)
 			}
 			if check.CheckID == catalog.NodeMaintenance {
-				fmt.Fprintf(w, "Node:\n  Name:    %s\n  Reason:  %s\n", check.Node, check.Notes)
+				fmt.Fprintf(w, "Node:\n  Name:   %s\n  Reason: %s\n", check.Node, check.Notes)
 			} else {
-				fmt.Fprintf(w, "Service:\n  ID:      %s\n  Reason:  %s\n", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix), check.Notes)
+				fmt.Fprintf(w, "Service:\n  ID:     %s\n  Reason: %s\n", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix), check.Notes)
 			}
 		}
 	})

@@ -14,15 +14,15 @@ func TestMaint(t *testing.T) {
 	for _, e := range []consoletest.Example{
 		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=", Stderr: "Holds are not listed", Stdout: `
 Node:
-  Name:    n1
-  Reason:  kernel
+  Name:   n1
+  Reason: kernel
 
 Service:
-  ID:      web
-  Reason:  disk
+  ID:     web
+  Reason: disk
 `},
 		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", "GET /v1/holds?stale=": "200 []"}, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=",
-			Stdout: "Nothing is in maintenance.\n"},
+			Stderr: "Nothing is in maintenance.\n"},
 		{Args: "maint -format json", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "[]\n"},
 		{Args: "maint -enable -reason new_disk", Responses: map[string]string{"PUT /v1/agent/maintenance?enable=true&reason=new+disk": "200 "},
 			Requests: "PUT /v1/agent/maintenance?enable=true&reason=new+disk", Stdout: "Node maintenance is now enabled\n"},

@@ -4,11 +4,14 @@ package services
 
 import (
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/client"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/hostaddr"
@@ -51,6 +54,7 @@ func (s *commandSet) servicesRegisterCommand() *cli.Command {
 			&cli.IntFlag{Name: "port", Usage: "its `PORT`", DefaultText: "none"},
 			&cli.StringSliceFlag{Name: "tag", Usage: "a `TAG` (repeatable)"},
 			&cli.StringSliceFlag{Name: "meta", Usage: "meta `KEY=VALUE` (repeatable)"},
+			&cli.StringSliceFlag{Name: "tagged-address", Usage: "another address, as `TAG=ADDRESS` or TAG=ADDRESS:PORT (repeatable)"},
 		),
 		Action: s.servicesRegister,
 	}
@@ -77,7 +81,7 @@ func (s *commandSet) servicesRegister(c *cli.Context) error {
 // servicesToRegister returns the services that the flags or the files define.
 func (s *commandSet) servicesToRegister(c *cli.Context) ([]client.Service, error) {
 	flagged := false
-	for _, name := range []string{"name", "id", "address", "port", "tag", "meta"} {
+	for _, name := range []string{"name", "id", "address", "port", "tag", "meta", "tagged-address"} {
 		flagged = flagged || c.IsSet(name)
 	}
 	switch {
@@ -92,10 +96,39 @@ func (s *commandSet) servicesToRegister(c *cli.Context) ([]client.Service, error
 	if err != nil {
 		return nil, err
 	}
+	addresses, err := taggedAddresses(c)
+	if err != nil {
+		return nil, err
+	}
+
 	return []client.Service{{
 		ID: c.String("id"), Name: c.String("name"), Address: c.String("address"), Port: c.Int("port"),
-		Tags: c.StringSlice("tag"), Meta: meta,
+		Tags: c.StringSlice("tag"), Meta: meta, TaggedAddresses: addresses,
 	}}, nil
+}
+
+// taggedAddresses parses -tagged-address.
+func taggedAddresses(c *cli.Context) (map[string]catalog.ServiceAddress, error) {
+	texts, err := keyValues(c, "tagged-address")
+	if err != nil || len(texts) == 0 {
+		return nil, err
+	}
+
+	addresses := map[string]catalog.ServiceAddress{}
+	for tag, text := range texts {
+		host, portText, err := net.SplitHostPort(text)
+		if err != nil { // it has no port, and the agent checks the rest
+			addresses[tag] = catalog.ServiceAddress{Address: strings.Trim(text, "[]")}
+			continue
+		}
+
+		port, err := strconv.ParseUint(portText, 10, 16)
+		if err != nil {
+			return nil, console.Usagef(c, "-tagged-address %s: %q is not a port from 0 to 65535", tag, portText)
+		}
+		addresses[tag] = catalog.ServiceAddress{Address: host, Port: int(port)}
+	}
+	return addresses, nil
 }
 
 func (s *commandSet) servicesDeregisterCommand() *cli.Command {

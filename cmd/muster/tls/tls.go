@@ -132,6 +132,10 @@ func (s *commandSet) createCA(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+
+	if s.CalledAsConsul() && !c.IsSet("domain") {
+		s.Warnf("the file is %s: for consul-agent-ca.pem, write -domain consul here and in tls cert create", files.Certificate)
+	}
 	return s.showSaved(c, files)
 }
 

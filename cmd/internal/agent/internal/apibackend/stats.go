@@ -83,6 +83,7 @@ func (rp *Reporter) addProcess(out stats.Values) {
 	out.SetText(stats.OS, runtime.GOOS)
 	out.SetText(stats.GoVersion, runtime.Version())
 	out.SetInt(stats.CPUs, runtime.NumCPU())
+	out.SetInt(stats.MaxProcs, runtime.GOMAXPROCS(0))
 	out.SetInt(stats.Goroutines, runtime.NumGoroutine())
 	out.SetDuration(stats.Uptime, time.Since(rp.Started).Round(time.Second))
 
@@ -110,8 +111,16 @@ func (rp *Reporter) addAddress(out stats.Values) {
 }
 
 func (rp *Reporter) addRegistrations(out stats.Values) {
+	checks := rp.Store.Checks()
+	kinds := map[catalog.Kind]int{}
+	for _, check := range checks {
+		kinds[catalog.Kind(check.Type)]++
+	}
+
 	out.SetInt(stats.Services, len(rp.Store.Instances()))
-	out.SetInt(stats.Checks, len(rp.Store.Checks()))
+	out.SetInt(stats.Checks, len(checks))
+	out.SetInt(stats.ScriptChecks, kinds[catalog.KindScript])
+	out.SetInt(stats.TTLChecks, kinds[catalog.KindTTL])
 	if n := len(rp.Store.TagChecks()); n > 0 {
 		out.SetInt(stats.TagChecks, n)
 	}
@@ -129,6 +138,7 @@ func (rp *Reporter) addCluster(out stats.Values) {
 	out.SetFlag(stats.IsLeader, rp.Node.IsLeader())
 	out.SetText(stats.LeaderAddr, rp.Forwarder.Leader())
 	out.SetInt(stats.KnownDatacenters, len(rp.Node.Datacenters()))
+	out.SetInt(stats.KnownServers, countByStatus(rp.Node.LAN.Servers())[gossip.Alive])
 
 	addMembers(out, stats.LAN, rp.Node.LAN)
 	if rp.Node.WAN != nil {
@@ -211,8 +221,10 @@ func addCertificate(out stats.Values, port stats.Port, store *certs.Store) {
 
 func (rp *Reporter) addTokens(out stats.Values) {
 	if rp.Enforcer == nil {
+		out.SetText(stats.ACLState, "disabled")
 		return
 	}
+	out.SetText(stats.ACLState, "enabled")
 
 	snap := rp.Node.State.Snapshot()
 	node := rp.Node.Config().NodeName
@@ -326,17 +338,24 @@ func datacenterState(dc string, members []gossip.Member, copied view.Status, sta
 	return out
 }
 
-func addMembers(out stats.Values, pool stats.Pool, p *gossip.Pool) {
+func countByStatus(members []gossip.Member) map[gossip.Status]int {
 	count := map[gossip.Status]int{}
-	members := p.Members()
 	for _, m := range members {
 		count[m.Status]++
 	}
+	return count
+}
+
+func addMembers(out stats.Values, pool stats.Pool, p *gossip.Pool) {
+	members := p.Members()
+	count := countByStatus(members)
 
 	out.SetInt(pool.Members(), len(members))
 	out.SetInt(pool.Alive(), count[gossip.Alive])
 	out.SetInt(pool.Failed(), count[gossip.Failed])
 	out.SetInt(pool.Left(), count[gossip.Left])
+	out.SetInt(pool.HealthScore(), p.HealthScore())
+	out.SetFlag(pool.Encrypted(), p.Encryption() >= gossip.EncryptionAccepted)
 
 	if err := p.JoinError(); err != nil {
 		out.SetProblem(pool.JoinError(), err, joinCode(err))
