@@ -200,13 +200,16 @@ func (c *Client) AcquireKeyAt(ctx context.Context, key string, index, flags uint
 		refusal = answer.Errors[0].What
 	}
 
+	status := http.StatusConflict
 	switch {
 	case failedCheck.MatchString(refusal):
 		return false, ErrKeyChanged
 	case strings.HasSuffix(refusal, "lock is already held"):
 		return false, nil
+	case strings.HasPrefix(refusal, "Permission denied"):
+		status = http.StatusForbidden // as for AcquireKey
 	}
-	return false, &Error{Method: call.method, Path: call.path, Status: http.StatusConflict, Message: refusal}
+	return false, &Error{Method: call.method, Path: call.path, Status: status, Message: refusal}
 }
 
 // failedCheck matches the refusals of check-index and check-not-exists. The operations of a transaction have no error codes.
