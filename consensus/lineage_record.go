@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/catalog"
 	"muster/consensus/logstore"
@@ -28,8 +28,18 @@ type lineageRecord struct {
 	ancestry atomic.Pointer[catalog.Ancestry] // never nil
 
 	mu        sync.Mutex
-	conflicts map[string]LineageConflict // by node ID
+	conflicts map[string]*seenConflict // by node ID
 }
+
+// seenConflict is a conflict, and the timer that forgets it.
+type seenConflict struct {
+	LineageConflict
+	expiry *time.Timer
+}
+
+// conflictLifetime is how long a conflict counts after it was last seen. Raft keeps calling its peers, so a lasting one
+// is seen again and again. A peer that was wiped or removed never calls to say that the conflict is over.
+const conflictLifetime = 5 * time.Minute
 
 // loadLineageRecord reads the ancestry from the stable store. It is zero if none is saved.
 func loadLineageRecord(store *logstore.Store, log *slog.Logger, m *metrics.Raft) (*lineageRecord, error) {
@@ -45,7 +55,7 @@ func loadLineageRecord(store *logstore.Store, log *slog.Logger, m *metrics.Raft)
 		}
 	}
 
-	l := &lineageRecord{store: store, log: log, metrics: m, conflicts: map[string]LineageConflict{}}
+	l := &lineageRecord{store: store, log: log, metrics: m, conflicts: map[string]*seenConflict{}}
 	l.ancestry.Store(&ancestry)
 	return l, nil
 }
@@ -77,16 +87,19 @@ func (l *lineageRecord) save(now catalog.Ancestry) {
 // recordConflict records a conflict with a peer, or clears it if conflict is nil. It logs each change.
 func (l *lineageRecord) recordConflict(peer string, conflict *LineageConflict) {
 	l.mu.Lock()
-	was := l.conflicts[peer]
-	if conflict == nil {
+	var was LineageConflict
+	if old := l.conflicts[peer]; old != nil {
+		was = old.LineageConflict
+		old.expiry.Stop()
 		delete(l.conflicts, peer)
-	} else {
-		l.conflicts[peer] = *conflict
 	}
-	count := len(l.conflicts)
+	if conflict != nil {
+		seen := &seenConflict{LineageConflict: *conflict}
+		seen.expiry = time.AfterFunc(conflictLifetime, func() { l.forget(peer, seen) })
+		l.conflicts[peer] = seen
+	}
+	l.metrics.LineageConflicts(len(l.conflicts))
 	l.mu.Unlock()
-
-	l.metrics.LineageConflicts(count)
 
 	switch {
 	case conflict != nil && was.Reason != conflict.Reason:
@@ -97,10 +110,25 @@ func (l *lineageRecord) recordConflict(peer string, conflict *LineageConflict) {
 	}
 }
 
+// forget drops a conflict, unless a newer one has taken its place.
+func (l *lineageRecord) forget(peer string, seen *seenConflict) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.conflicts[peer] == seen {
+		delete(l.conflicts, peer)
+		l.metrics.LineageConflicts(len(l.conflicts))
+	}
+}
+
 // allConflicts returns the recorded conflicts, in no order.
 func (l *lineageRecord) allConflicts() []LineageConflict {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	return slices.Collect(maps.Values(l.conflicts))
+	var all []LineageConflict
+	for _, seen := range l.conflicts {
+		all = append(all, seen.LineageConflict)
+	}
+	return all
 }

@@ -2,6 +2,8 @@ package leader
 
 import (
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"muster/catalog"
@@ -20,7 +22,12 @@ func TestKnownDatacentersKeepTheirPlaces(t *testing.T) {
 		wan.set("s1.new alive", "s1.site0 "+status)
 		members, _ := wan.Members()
 
-		got := &catalog.Datacenters{Known: (&datacenterSync{WAN: wan, home: "dc1"}).desired(known, members, noon)}
+		var log strings.Builder
+		sync := &datacenterSync{WAN: wan, home: "dc1", log: slog.New(slog.NewTextHandler(&log, nil))}
+		got := &catalog.Datacenters{Known: sync.desired(known, members, noon)}
+		if strings.Contains(log.String(), "datacenters=[new]") == wantNew {
+			t.Errorf("site0 is %s: the log must name a datacenter exactly if it is left out: %q", status, &log)
+		}
 		if hasNew := got.Find("new") != nil; hasNew != wantNew || len(got.Known) != catalog.MaxDatacenters {
 			t.Errorf("site0 is %s: %d are listed, the new one: %t, want %t", status, len(got.Known), hasNew, wantNew)
 		}

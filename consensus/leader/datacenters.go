@@ -43,6 +43,7 @@ type datacenterSync struct {
 	log      *slog.Logger
 
 	lineages lineages
+	surplus  []string // the datacenters beyond the limit, as last logged
 	// poll stores the greetings of its last round, and then signals polled.
 	greetings atomic.Pointer[map[string]Greeting]
 	polled    chan struct{}
@@ -168,13 +169,19 @@ func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Memb
 		seen[dc].add(m)
 	}
 	var list []catalog.Datacenter
+	var surplus []string
 	distances := n.Distances()
 	update := func(d catalog.Datacenter) {
 		s := seen[d.Name]
 		delete(seen, d.Name)
-		if d.Servers = s.servers(d.Servers); len(d.Servers) == 0 || len(list) == catalog.MaxDatacenters {
+		if d.Servers = s.servers(d.Servers); len(d.Servers) == 0 {
 			return
 		}
+		if len(list) == catalog.MaxDatacenters {
+			surplus = append(surplus, d.Name)
+			return
+		}
+
 		if d.Lineage == (catalog.Lineage{}) {
 			d.Lineage = n.Held(d.Name)
 		}
@@ -192,10 +199,23 @@ func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Memb
 	for dc := range seen {
 		update(catalog.Datacenter{Name: dc})
 	}
+	n.reportSurplus(surplus)
+
 	slices.SortFunc(list, func(a, b catalog.Datacenter) int {
 		return cmp.Or(boolCompare(a.RTT == 0, b.RTT == 0), cmp.Compare(a.RTT, b.RTT), cmp.Compare(a.Name, b.Name))
 	})
 	return list
+}
+
+// reportSurplus logs the datacenters that find no room in the list, whenever they change.
+func (n *datacenterSync) reportSurplus(names []string) {
+	slices.Sort(names)
+	if len(names) > 0 && !slices.Equal(names, n.surplus) {
+		n.log.Error("too many datacenters; these are not asked", "datacenters", names, "limit", catalog.MaxDatacenters,
+			"remedy", "remove the servers of a dead datacenter with `muster force-leave -wan NODE.DATACENTER`")
+	}
+
+	n.surplus = names
 }
 
 // boolCompare orders false before true.
