@@ -153,6 +153,9 @@ const LevelSize = 7
 // LevelPaths is the first level whose releases all know checks with only a path.
 const LevelPaths = 7
 
+// LevelFounding is the first level whose releases found a cluster with servers that have no bootstrap_expect.
+const LevelFounding = 8
+
 // LevelLate is the level that adds the condition of a check whose probe is overdue.
 const LevelLate = 8
 

@@ -68,6 +68,10 @@ const (
 	// TagMismatch is set on a failed member that is still running. It says why that member and the queried agent cannot
 	// gossip.
 	TagMismatch = "gossip_error"
+	// TagEmpty is "1" on a server that belongs to no cluster yet.
+	TagEmpty = "empty"
+	// TagDev is "1" on a server that keeps everything in memory.
+	TagDev = "dev"
 )
 
 // AgentSelf describes an agent. Every value is an object, because Consul's Go client decodes it into a map of maps.

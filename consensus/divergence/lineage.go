@@ -71,6 +71,10 @@ func SameLineage(servers []gossip.Member, own string) []gossip.Member {
 		if slices.ContainsFunc(servers, func(m gossip.Member) bool { return m.Status == gossip.Alive }) {
 			maps.DeleteFunc(groups, func(h string, _ int) bool { return !alive[h] && !alive[""] })
 		}
+		durable := durableLineages(servers)
+		if slices.ContainsFunc(durable, func(h string) bool { return groups[h] > 0 }) {
+			maps.DeleteFunc(groups, func(h string, _ int) bool { return !slices.Contains(durable, h) })
+		}
 		own = slices.MaxFunc(slices.Sorted(maps.Keys(groups)), func(a, b string) int {
 			return cmp.Or(groups[a]-groups[b], strings.Compare(b, a))
 		})
@@ -79,6 +83,17 @@ func SameLineage(servers []gossip.Member, own string) []gossip.Member {
 		h := m.Tags[leader.TagLineage]
 		return h != "" && h != own
 	})
+}
+
+// durableLineages returns the lineage tags of the servers with a data directory. No number of -dev servers outweighs them.
+func durableLineages(servers []gossip.Member) (tags []string) {
+	for _, m := range servers {
+		if !leader.IsDev(m) {
+			tags = append(tags, m.Tags[leader.TagLineage])
+		}
+	}
+
+	return tags
 }
 
 const (
@@ -92,6 +107,7 @@ const (
 // because its answers would differ from those of all other agents.
 type LineageWatch struct {
 	Datacenter string
+	Dev        bool // this server keeps everything in memory
 	Replica    *consensus.Replica
 	State      *state.State
 	LAN        *gossip.Pool
@@ -105,7 +121,7 @@ func (w LineageWatch) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := w.LAN.Changed() // before the read, so that no change is missed
 		snap := w.State.Snapshot()
-		others := outnumbered(w.LAN.Servers(), w.Datacenter, snap.Ancestry())
+		others := outnumbered(w.peers(), w.Datacenter, snap.Ancestry())
 		switch {
 		case others == "":
 			if end != nil {
@@ -129,6 +145,15 @@ func (w LineageWatch) Run(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// peers returns the servers that may outnumber this one.
+func (w LineageWatch) peers() []gossip.Member {
+	if w.Dev {
+		return w.LAN.Servers()
+	}
+
+	return slices.DeleteFunc(w.LAN.Servers(), leader.IsDev)
 }
 
 // outnumbered names the servers with another cluster's data if they outnumber those with this lineage, and returns ""

@@ -21,3 +21,9 @@ func addLevel0Tags(tags map[string]string, servers []consensus.Server) {
 		tags[leader.TagLineage], tags[leader.TagPeers] = leader.UnknownLineage, strings.Join(peers, " ")
 	}
 }
+
+// AddEmptyDevTags describes a -dev server that belongs to no cluster yet. A leader below level 8 does not know
+// [leader.TagDev], and would give it a vote. With this lineage it takes the server for a stranger, and no agent follows it.
+func AddEmptyDevTags(tags map[string]string) {
+	tags[leader.TagLineage] = leader.UnknownLineage + withdrawnSuffix
+}

@@ -50,9 +50,10 @@ func runFounders(t *testing.T, expect int, sees map[string]string, run time.Dura
 			n.sees = func() []gossip.Member {
 				var out []gossip.Member
 				for _, words := range strings.Split(membersChanged, ", ") {
-					m := member(t, words, now)
-					m.Expect = expect
-					out = append(out, m)
+					if m := member(t, words, now); m.Server {
+						m.Expect = expect
+						out = append(out, m)
+					}
 				}
 				return out
 			}
@@ -68,7 +69,7 @@ func runFounders(t *testing.T, expect int, sees map[string]string, run time.Dura
 		for _, n := range all {
 			f := &Founder{
 				ID: n.id, Expect: expect, Replica: n, Promises: n.promises, Logger: slog.New(slog.DiscardHandler),
-				Members: func() ([]gossip.Member, <-chan struct{}) { return n.sees(), nil },
+				Servers: func() ([]gossip.Member, <-chan struct{}) { return n.sees(), nil },
 				Ask: func(_ context.Context, address, founder string) (bool, error) {
 					if byAddress[address] == nil {
 						return false, errors.New("unreachable")

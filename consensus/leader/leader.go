@@ -338,6 +338,9 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 	for _, name := range todo.tooOld {
 		d.cfg.Logger.Warn("server not added to raft: its version of muster is too old for this cluster, upgrade it", "server", name)
 	}
+	for _, name := range todo.strayDev {
+		d.cfg.Logger.Warn("server not added to raft: it runs with -dev, and this cluster has data directories", "server", name, "remedy", devRemedy)
+	}
 	for _, s := range todo.put {
 		d.cfg.Logger.Info("adding a server to raft", "id", s.ID, "address", s.Address, "voter", s.Voter)
 		if err := d.cfg.Raft.AddServer(ctx, s); err != nil {

@@ -42,23 +42,15 @@ func (d *Leader) assistOlderLeader(ctx context.Context) {
 // tooOld reports whether a member is a server that lacks the cluster's level. It takes no part, and answers no query.
 func (s *clusterState) tooOld(m *gossip.Member) bool { return m.Server && m.Level < s.catalog.Level() }
 
-// planOlderRelease removes what a member has left in the catalog when it went back to an older release. It returns the
-// member as the catalog should show it.
-func (s *clusterState) planOlderRelease(d *plan, m gossip.Member) gossip.Member {
-	tooOld := s.tooOld(&m)
-	if tooOld {
-		m.Server = false
+// planOlderRelease removes what a member has left in the catalog when it went back to an older release.
+func (s *clusterState) planOlderRelease(d *plan, m *gossip.Member) {
+	if m.Level >= s.catalog.Level() || m.Status != gossip.Alive || !describes(s.catalog.Node(m.Name), m) {
+		return
 	}
-	if m.Level >= s.catalog.Level() || m.Status != gossip.Alive || !describes(s.catalog.Node(m.Name), &m) {
-		return m
-	}
-	if tooOld && s.catalog.Instance(m.Name, catalog.ServersService) != nil {
-		d.commands = append(d.commands, &command.Deregister{Node: m.Name, ServiceID: catalog.ServersService})
-	}
+
 	if level := max(m.Level, catalog.LevelDigests); level < levels.Newest[catalog.ServiceDefinition]() {
 		s.planUnknownFields(d, m.Name, level)
 	}
-	return m
 }
 
 // planUnknownFields takes the fields above a level from a node's instances. Its agent cannot see them, so it would never

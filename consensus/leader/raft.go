@@ -34,6 +34,8 @@ func (s *clusterState) planRaft(d *plan) {
 		case !s.certified(m) && !describes(s.catalog.Node(m.Name), m):
 		case s.tooOld(m):
 			d.tooOld = append(d.tooOld, m.Name)
+		case s.strayDev(m):
+			d.strayDev = append(d.strayDev, m.Name)
 		case s.foreign(m) && !slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return catalog.EqualFold(r.ID, m.ID) }):
 			d.foreign = append(d.foreign, m.Name)
 		default:
@@ -72,7 +74,7 @@ func (s *clusterState) planServer(d *plan, m *gossip.Member, listed []consensus.
 		return
 	}
 	promote := false
-	if !in.Voter {
+	if !in.Voter && s.mayVote(m) {
 		since, healthy := s.healthy[in.ID]
 		promote = healthy && s.now.Sub(since) >= s.autopilot.ServerStabilizationTime &&
 			!slices.ContainsFunc(listed, func(r consensus.Server) bool { return r.Voter && s.surplus(r, listed) })
@@ -144,6 +146,8 @@ func (s *clusterState) foreign(m *gossip.Member) bool {
 	ours := s.catalog.Ancestry()
 	switch {
 	case theirs == "" || ours.Level == 0:
+		return false
+	case IsDev(*m) && !hasState(*m): // its tag is meant for older leaders
 		return false
 	case theirs == UnknownLineage:
 		return !s.formerPeer(m)

@@ -68,6 +68,7 @@ type plan struct {
 	put      []consensus.Server // raft servers to add, move or promote
 	foreign  []string           // servers that stay out of raft because they have another cluster's data, by name
 	tooOld   []string           // servers that stay out of raft because their catalog level is too low, by name
+	strayDev []string           // servers that stay out of raft because they run with -dev, by name
 	// firstSize is the min_quorum that the commands set for a cluster that had no size, or 0.
 	firstSize int
 	// wait is set if more changes can become due as time passes.
@@ -108,7 +109,8 @@ func (s *clusterState) decide() plan {
 		switch {
 		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.leaving[catalog.Fold(m.ID)]:
 		case is.Name == m.Name || is.Status != gossip.Alive:
-			shown := s.planOlderRelease(&d, m)
+			shown := s.planRole(&d, m)
+			s.planOlderRelease(&d, &shown)
 			s.planRows(&d, &shown)
 		case m.Status == gossip.Failed:
 			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
@@ -122,6 +124,23 @@ func (s *clusterState) decide() plan {
 // awaitsInitialAutopilot reports whether the autopilot settings in the leader's files are yet to be stored.
 func (s *clusterState) awaitsInitialAutopilot() bool {
 	return s.autopilot.ModifyIndex == 0 && s.autopilot != s.initial
+}
+
+// planRole takes a member out of the servers' service if it is a client now, or a server that can take no part. It returns
+// the member as the catalog should show it.
+func (s *clusterState) planRole(d *plan, m gossip.Member) gossip.Member {
+	if s.tooOld(&m) || s.strayDev(&m) {
+		m.Server = false
+	}
+	if m.Server || m.Status != gossip.Alive {
+		return m
+	}
+
+	if s.catalog.Instance(m.Name, catalog.ServersService) != nil && describes(s.catalog.Node(m.Name), &m) {
+		d.commands = append(d.commands, &command.Deregister{Node: m.Name, ServiceID: catalog.ServersService})
+	}
+
+	return m
 }
 
 // planRows brings a member's catalog rows up to date.

@@ -50,6 +50,7 @@ type serverRole struct {
 	mux                      *transport.Mux
 	rpcLayer, enrolmentLayer *transport.Layer
 	replica                  *consensus.Replica
+	place                    *cluster.Server
 	timeline                 *timeline.Timeline
 	rpc                      *rpc.Server
 	promises                 leader.Promises
@@ -107,6 +108,9 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		return self, 0, err
 	}
 	s.promises.HasState = s.replica.HasState
+	if cluster.BootstrapExpect(cfg) == 0 {
+		s.promises.Known = func() []gossip.Member { return a.node.LAN.Servers() }
+	}
 	s.arrival = leader.NewArrivalRecorder(self.ID, datadir.Path(cfg.DataDir, "raft/arrival"), s.replica.Servers, a.logs.With("component", "raft"))
 
 	// The timeline must record from the state's first change, and be closed after raft.
@@ -131,7 +135,8 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		return self, 0, err
 	}
 
-	self.Role = &cluster.Server{Replica: s.replica, State: self.State, MaxLevel: s.maxLevel}
+	s.place = &cluster.Server{Replica: s.replica, State: self.State, MaxLevel: s.maxLevel}
+	self.Role = s.place
 	return self, addr.Port(), nil
 }
 
@@ -405,7 +410,9 @@ func (s *serverRole) startDuties() error {
 			return slices.DeleteFunc(s.node.ServerAddrs(), func(addr string) bool { return addr == s.addr })
 		}})
 	})
-	s.background("lineages", divergence.LineageWatch{Datacenter: cfg.Datacenter, Replica: s.replica, State: s.node.State, LAN: s.node.LAN, Logger: s.logs.Logger}.Run)
+	s.background("lineages", divergence.LineageWatch{
+		Datacenter: cfg.Datacenter, Dev: cfg.DevMode, Replica: s.replica, State: s.node.State, LAN: s.node.LAN, Logger: s.logs.Logger,
+	}.Run)
 	s.background("comparison", s.comparison.Run)
 
 	if cfg.Enrolment.Step == enroll.Accepts { // its cluster is open anyway, and DNS must not wait
@@ -439,15 +446,19 @@ const bootstrapJoinTimeout = 5 * time.Second
 // startBootstrap bootstraps a cluster once enough servers have met.
 func (s *serverRole) startBootstrap(cfg *config.Config) {
 	expect := cluster.BootstrapExpect(cfg)
-	if expect == 0 {
+	if expect == 0 && !cluster.JoinsBeforeBootstrap(cfg) {
 		return
 	}
+
 	f := &leader.Founder{
-		ID: s.node.ID, Expect: expect, Replica: s.replica, Members: s.node.Members,
+		ID: s.node.ID, Expect: expect, Dev: cfg.DevMode, Replica: s.replica, Servers: s.node.KnownServers,
 		Promises: &s.promises, Ask: s.forwarder.Promise, Logger: s.logs.With("component", "cluster"),
 	}
 	s.background("founder", func(ctx context.Context) {
-		if cluster.JoinsBeforeBootstrap(cfg) && !s.replica.HasState() {
+		switch {
+		case cfg.DevMode:
+			s.place.JoinedAll.Store(s.node.JoinAll(ctx, s.autojoin.Addresses, f.Logger))
+		case cluster.JoinsBeforeBootstrap(cfg) && !s.replica.HasState():
 			joinCtx, cancel := context.WithTimeout(ctx, bootstrapJoinTimeout)
 			_, _ = s.node.LAN.Join(joinCtx, s.autojoin.Addresses(joinCtx, cfg.Gossip.LAN.Join)) // the background join logs failures
 			cancel()

@@ -41,14 +41,14 @@ type Config struct {
 	Datacenter string            `key:"datacenter" reload:"no"` // a lower-case DNS label
 
 	DataDir   string `key:"data_dir" reload:"no"` // empty only in DevMode
-	DevMode   bool   // a single-server cluster that keeps everything in memory
+	DevMode   bool   // a server that keeps everything in memory
 	Server    bool   `key:"server" reload:"no"`    // a raft member, as opposed to a client agent
 	Bootstrap bool   `key:"bootstrap" reload:"no"` // create a single-server cluster if the data directory holds none
 	// AdoptConsul is the data directory of a stopped Consul agent. The first start with it takes over that agent's
 	// registrations and tokens.
 	AdoptConsul string `key:"adopt_consul" reload:"no"`
-	// BootstrapExpect is the number of servers, 2 or more, that create a cluster once they have met. It must be the
-	// same on all of them. With 0, the server joins a cluster or uses Bootstrap.
+	// BootstrapExpect is the number of servers, 2 or more, that create a cluster once they have met. One of them
+	// needs it. With 0, the server counts for another's number, joins a cluster or uses Bootstrap.
 	BootstrapExpect int `key:"bootstrap_expect" reload:"no"`
 
 	Addresses `key:"*" reload:"no"`

@@ -164,14 +164,14 @@ func TestClusterProblems(t *testing.T) {
 		text string
 		want []string
 	}{
-		{"bootstrap twice", true, `{"bootstrap": true, "bootstrap_expect": 1}`, []string{
+		{"bootstrap twice", true, `{"bootstrap": true, "bootstrap_expect": 3}`, []string{
 			"a.json:1:41: bootstrap_expect: contradicts bootstrap, which creates a cluster of only this server; set one of them"}},
 		{"bootstrap of none", false, `{` + server + `, "bootstrap_expect": -1}`, []string{"a.json:1:76: bootstrap_expect: -1 is negative"}},
 		{"a client's cluster", false, `{"data_dir": "d", "bootstrap_expect": 3}`, []string{"a.json:1:39: bootstrap_expect: only servers can create a cluster (-server)"}},
 		{"a client's cluster of its own", false, `{"data_dir": "d", "server": false, "bootstrap": true}`, []string{"a.json:1:49: bootstrap: only a server can create a cluster (-server)"}},
 		{"dev", true, `{"server": false, "bootstrap": false}`, []string{
 			"a.json:1:12: server: with -dev the agent is a server", "a.json:1:32: bootstrap: with -dev the agent is a cluster by itself"}},
-		{"dev of three", true, `{"bootstrap_expect": 3}`, []string{"a.json:1:22: bootstrap_expect: 3: with -dev the agent is a cluster by itself"}},
+		{"dev of three", true, `{"bootstrap_expect": 3}`, []string{"a.json:1:22: bootstrap_expect: 3: -dev servers need no number, only -join"}},
 		{"joining", true, `{"retry_join": ["a b c", "10.0.0.1:x", "a:0", "http://a", "provider=aw tag_key=xx", "", "{{ GetIt }}"], "start_join": ["a..b"],
 			"retry_interval": "1ms", "retry_max": -1, "start_join_wan": ["a"], "ports": {"serf_wan": -1}}`, []string{
 			`a.json:1:17: retry_join[0]: "a b c" is neither a host nor host:port`,

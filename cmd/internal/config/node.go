@@ -102,12 +102,12 @@ func (b *builder) role() {
 	case n == 0:
 	case n < 0:
 		b.problem("bootstrap_expect", "%d is negative", n)
-	case b.given("bootstrap") && c.Bootstrap:
-		b.problem("bootstrap_expect", "contradicts bootstrap, which creates a cluster of only this server; set one of them")
 	case n == 1:
 		c.Bootstrap = true
+	case b.given("bootstrap") && c.Bootstrap:
+		b.problem("bootstrap_expect", "contradicts bootstrap, which creates a cluster of only this server; set one of them")
 	case c.DevMode:
-		b.problem("bootstrap_expect", "%d: with -dev the agent is a cluster by itself", n)
+		b.problem("bootstrap_expect", "%d: -dev servers need no number, only -join", n)
 	default:
 		c.BootstrapExpect = n
 		b.warnCount(n)
@@ -164,15 +164,17 @@ func (b *builder) complete(o LoadOptions) {
 }
 
 // signals sets the defaults for signals: a client leaves the cluster, and a server stays a member because it will
-// return.
+// return. A -dev server returns with another ID, so one that joins others leaves. Its vote would be missing for ever.
 func (b *builder) signals() {
 	c := &b.cfg
+	leaves := !c.Server || (c.DevMode && len(c.Gossip.LAN.Join) > 0)
+
 	if !b.given("leave_on_terminate") {
-		c.LeaveOnTerm = !c.Server
-		c.LeavesAtRestart = c.LeaveOnTerm && (c.PidFile != "" || os.Getenv("INVOCATION_ID") != "" && os.Getppid() == 1) // systemd sets it
+		c.LeaveOnTerm = leaves
+		c.LeavesAtRestart = !c.Server && (c.PidFile != "" || os.Getenv("INVOCATION_ID") != "" && os.Getppid() == 1) // systemd sets it
 	}
 	if !b.given("skip_leave_on_interrupt") {
-		c.SkipLeaveOnInt = c.Server
+		c.SkipLeaveOnInt = !leaves
 	}
 }
 

@@ -53,7 +53,7 @@ type settings struct {
 	NodeName, Datacenter, DNSDomain, DataDir string
 	ServerMode, DevMode                      bool
 	BindAddr                                 string
-	BootstrapExpect, MaxLevel                int
+	MaxLevel                                 int
 
 	DNSAddrs, HTTPAddrs, HTTPSAddrs               []string // "tcp://127.0.0.1:8600"
 	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs      []string // same form; empty when off

@@ -21,7 +21,7 @@ import (
 // quorumFacts describes the servers.
 type quorumFacts struct {
 	leader    string // host:port; empty if there is none
-	expect    int    // bootstrap_expect; 0 if not set
+	founding  foundingFacts
 	dev       bool
 	stalled   bool   // this server's disk does not answer
 	full      string // why this server cannot write to its disk, and until when; empty if it can
@@ -33,7 +33,7 @@ type quorumFacts struct {
 
 func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 	f := quorumFacts{
-		expect: c.settings.BootstrapExpect, dev: c.settings.DevMode,
+		dev:     c.settings.DevMode,
 		stalled: c.stats().Flag(stats.DiskStalled), failure: c.stats().Text(stats.RaftFailure),
 		full: c.stats().Text(stats.DiskFull),
 	}
@@ -50,7 +50,10 @@ func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 		f.keepsDead = err == nil && !config.CleanupDeadServers
 	}
 
-	return f.evaluate()
+	members, _ := c.ask.members() // the check of the members reports the error
+	f.founding = foundingFactsOf(members)
+
+	return slices.Concat(f.evaluate(), evaluateDevServers(members))
 }
 
 func (f quorumFacts) evaluate() []Finding {
@@ -61,9 +64,8 @@ func (f quorumFacts) evaluate() []Finding {
 		return fail("free some space; the server then rejoins the cluster by itself", "%s", f.full)
 	case f.stalled:
 		return fail("check the disk", "this server's disk does not answer, so the server has disconnected from the others")
-	case f.leader == "" && f.expect > 1:
-		return fail("start the servers, and make sure that they reach each other on port 8300: a new cluster waits until all of them have met",
-			"there is no leader (bootstrap_expect is %d)", f.expect)
+	case f.leader == "" && f.founding.waits():
+		return f.founding.evaluate()
 	case f.leader == "":
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "there is no leader: writes fail")
 	case f.healthErr != nil:

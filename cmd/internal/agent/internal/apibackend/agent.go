@@ -89,7 +89,12 @@ func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
 
 	var out []api.AgentMember
 	for _, m := range pool.Members() {
-		out = append(out, apiMember(&m))
+		shown := apiMember(&m)
+		if m.Server && !wan && m.Tags[leader.TagState] == "" { // tags in the WAN pool stay as they were at the start
+			shown.Tags[api.TagEmpty] = "1"
+		}
+
+		out = append(out, shown)
 	}
 	return out, nil
 }
@@ -114,7 +119,10 @@ func apiMember(m *gossip.Member) api.AgentMember {
 		if m.Expect > 0 {
 			tags["expect"] = strconv.Itoa(m.Expect)
 		}
-		if h := m.Tags[leader.TagLineage]; strings.Contains(h, ".") { // otherwise the server is still loading its data
+		if leader.IsDev(*m) {
+			tags[api.TagDev] = "1"
+		}
+		if h := m.Tags[leader.TagLineage]; m.Tags[leader.TagState] != "" && strings.Contains(h, ".") { // otherwise no data is loaded
 			tags[leader.TagLineage] = h
 		}
 		if _, port, err := net.SplitHostPort(m.Tags[federation.TagWAN]); err == nil {

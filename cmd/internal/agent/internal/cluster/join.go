@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 )
@@ -25,6 +28,37 @@ func (n *Node) Join(ctx context.Context, pool *gossip.Pool, settings config.Pool
 	}
 	log.Error("no other agent found, giving up", "tried", settings.Join, "error", err)
 	return err
+}
+
+// JoinAll tries each entry of retry_join until it answers, or is this agent itself. expand returns the addresses of
+// entries. JoinAll returns false if ctx ends first, or if a leader has added this server.
+func (n *Node) JoinAll(ctx context.Context, expand func(context.Context, []string) []string, log *slog.Logger) bool {
+	settings := n.Config().Gossip.LAN
+	silent := slices.Clone(settings.Join)
+
+	for try := 1; !n.IsServed(); try++ {
+		silent = slices.DeleteFunc(silent, func(entry string) bool {
+			_, err := n.LAN.Join(ctx, expand(ctx, []string{entry}))
+			if err == nil || errors.Is(err, gossip.ErrOnlySelf) {
+				return true
+			}
+
+			if try == 2 && ctx.Err() == nil { // agents that start together miss each other at first
+				log.Warn("this -dev server has no cluster until a join address answers", "address", config.RedactJoin(entry), "error", err,
+					"remedy", "start that agent, or remove its address. On different hosts, -dev servers need -bind")
+			}
+			return false
+		})
+
+		if len(silent) == 0 {
+			return true
+		}
+		if wait.Sleep(ctx, settings.RetryInterval) != nil {
+			break
+		}
+	}
+
+	return false
 }
 
 // hasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
@@ -53,12 +87,12 @@ func (n *Node) hasMetOthers(ctx context.Context) bool {
 // JoinsBeforeBootstrap reports whether a server with bootstrap set first tries its join addresses. If it finds a
 // cluster, it joins that one: its configuration was copied, or it has lost its disk.
 func JoinsBeforeBootstrap(cfg *config.Config) bool {
-	return cfg.Bootstrap && !cfg.DevMode && len(cfg.Gossip.LAN.Join) > 0
+	return cfg.Bootstrap && len(cfg.Gossip.LAN.Join) > 0
 }
 
-// BootstrapExpect returns how many servers must meet to bootstrap a cluster, or 0 if this agent takes no part in that.
+// BootstrapExpect returns how many servers must meet to bootstrap a cluster, or 0 if this agent has no such number.
 func BootstrapExpect(cfg *config.Config) int {
-	if JoinsBeforeBootstrap(cfg) {
+	if JoinsBeforeBootstrap(cfg) && !cfg.DevMode {
 		return 1
 	}
 	return cfg.BootstrapExpect

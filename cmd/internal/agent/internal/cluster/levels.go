@@ -10,10 +10,9 @@ import (
 
 // PresentServers returns the local servers that have not left, and a channel that is closed when they may have changed.
 func (n *Node) PresentServers() ([]gossip.Member, <-chan struct{}) {
-	changed := n.LAN.Changed() // before the read, so that no change is missed
-	servers := slices.DeleteFunc(n.LAN.Servers(), func(m gossip.Member) bool { return m.Status == gossip.Left })
+	servers, changed := n.KnownServers()
 
-	return servers, changed
+	return slices.DeleteFunc(servers, func(m gossip.Member) bool { return m.Status == gossip.Left }), changed
 }
 
 // KeptLevel returns the level at which max_level keeps the cluster, or 0 if it may rise to this release's level.

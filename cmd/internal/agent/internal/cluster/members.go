@@ -35,6 +35,12 @@ func (n *Node) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
 	return members, changed
 }
 
+// KnownServers returns the local servers in any status, and a channel that is closed when they may have changed.
+func (n *Node) KnownServers() ([]gossip.Member, <-chan struct{}) {
+	changed := n.LAN.Changed() // before the read, so that no change is missed
+	return n.LAN.Servers(), changed
+}
+
 // LiveServers returns the servers among AdmittedMembers that are alive. It does not read the clients.
 func (n *Node) LiveServers() []gossip.Member {
 	snap := n.State.Snapshot()

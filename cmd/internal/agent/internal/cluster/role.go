@@ -78,6 +78,9 @@ type Server struct {
 	Replica  *consensus.Replica
 	State    *state.State
 	MaxLevel *maxlevel.Keeper
+
+	// JoinedAll is set once all join addresses of a -dev server have answered.
+	JoinedAll atomic.Bool
 }
 
 // Ready implements [Role].
@@ -139,11 +142,27 @@ func (s *Server) addTags(self *Self, t map[string]string) {
 		t[leader.TagState] = "1"
 		divergence.AddTags(t, s.Replica, s.State.Snapshot())
 	}
+	if self.Config().DevMode {
+		s.addDevTags(t)
+	}
 	if !s.IsLeader() && self.certError() != nil {
 		t[leader.TagNoServer] = "1"
 	}
 	s.MaxLevel.AddTags(t)
 	t[tagRoom] = strconv.Itoa(self.ownRoom())
+}
+
+// addDevTags needs the tag for the raft state in t.
+func (s *Server) addDevTags(t map[string]string) {
+	t[leader.TagDev] = leader.DevJoined
+	if t[leader.TagState] != "" {
+		return
+	}
+
+	divergence.AddEmptyDevTags(t)
+	if !s.JoinedAll.Load() {
+		t[leader.TagDev] = leader.DevJoining
+	}
 }
 
 func (s *Server) missesServers(*gossip.Pool) bool { return false }
@@ -155,7 +174,7 @@ func (s *Server) tagsExpiry(n *Node) (e expiry) {
 	if s.Replica.Err() == nil {
 		e.failure = s.Replica.Failed()
 	}
-	if !s.IsServed() { // it may find out that it was left behind
+	if !s.IsServed() { // it may find out that it was left behind, or reach its last join address
 		e.after = tagsRetry
 	} else if n.Certs != nil {
 		e.after = liveness.NoServerTime

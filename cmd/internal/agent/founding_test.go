@@ -1,0 +1,105 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/internal/config"
+)
+
+// startJoining starts an agent on the usual gossip port. It joins the named hosts, whose agents need not run yet.
+func (c *testCluster) startJoining(t *virtualT, s setup, hosts ...string) *testAgent {
+	t.Helper()
+
+	for _, name := range hosts {
+		s.join = append(s.join, t.host(name).addr.String())
+	}
+	s.tweak = func(cfg *config.Config) { cfg.Ports.SerfLAN = 8301 }
+
+	c.by[s.name] = s.start(t)
+	return c.by[s.name]
+}
+
+func TestDevServersFormOneCluster(t *testing.T) {
+	// Each server is followed by those that it joins. They start in this order, 10 s apart.
+	for name, servers := range map[string]string{
+		"the first starts first":      "s1, s2 s1, s3 s1",
+		"the first starts last":       "s2 s1, s3 s1, s1",
+		"a chain from its end":        "s3 s2, s2 s1, s1",
+		"two meet before the first":   "s2 s1 s3, s3 s1 s2, s1",
+		"all have the same list":      "s1 s1 s2 s3, s2 s1 s2 s3, s3 s1 s2 s3",
+		"the first joins only itself": "s2 s1, s1 s1",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *virtualT) {
+				c := &testCluster{t: t, by: map[string]*testAgent{}}
+
+				var written []string
+				for server := range strings.SplitSeq(servers, ", ") {
+					hosts := strings.Fields(server)
+					a := c.startJoining(t, setup{name: hosts[0]}, hosts[1:]...)
+					time.Sleep(10 * time.Second)
+
+					if status, _, _ := a.try("PUT", "/v1/kv/"+a.name, "kept"); status == 200 {
+						written = append(written, a.name)
+					}
+				}
+
+				c.awaitStable()
+				if len(written) == 0 {
+					t.Error("no server has taken a write")
+				}
+				for _, key := range written {
+					c.leader().want("GET", "/v1/kv/"+key+"?raw", "", 200, "kept")
+				}
+			})
+		})
+	}
+}
+
+func TestDevServersStayOutOfARealCluster(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		durable := c.startJoining(t, setup{name: "s1", dataDir: t.TempDir()})
+		client := c.startJoining(t, setup{name: "c1", dataDir: t.TempDir(), client: true}, "s1")
+		c.awaitStable()
+		c.startJoining(t, setup{name: "empty"}, "s1").logged("a -dev server cannot vote beside s1")
+
+		// These two are a cluster, and outnumber the real one.
+		c.startJoining(t, setup{name: "d1"})
+		second := c.startJoining(t, setup{name: "d2"}, "d1")
+		second.put("/v1/kv/a", "dev")
+		second.mustPut("/v1/agent/join/"+durable.addr(), "")
+		time.Sleep(30 * time.Second)
+
+		if seats := durable.server().replica.Servers(); len(seats) != 1 {
+			t.Errorf("raft has %+v, want only s1", seats)
+		}
+		if used := client.node.ServerAddrs(); len(used) != 1 || used[0] != durable.raftAddr().String() {
+			t.Errorf("the client uses %v, want only s1", used)
+		}
+		durable.resolves("only s1 is a server", "consul.service.consul", durable.addr())
+	})
+}
+
+func TestRealServerFollowsDevLeaderWithoutVote(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		dev := c.startJoining(t, setup{name: "d1"})
+		c.startJoining(t, setup{name: "s1", dataDir: t.TempDir(), expect: 3}, "d1")
+		time.Sleep(30 * time.Second)
+
+		c.external("web", "192.0.2.1")
+		if !dev.node.IsLastVoter() {
+			t.Errorf("raft has %+v, want only d1 to vote", dev.server().replica.Servers())
+		}
+	})
+}
+
+func TestBootstrapWithExpectOne(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		a := setup{dataDir: t.TempDir(), expect: 1, files: map[string]string{"a.json": `{"bootstrap": true}`}}.start(t)
+		a.resolves("it founds a cluster", "consul.service.consul", a.addr())
+	})
+}
