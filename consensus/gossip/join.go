@@ -129,6 +129,35 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 	}
 }
 
+// maxSeekDelay is the longest pause between two attempts of SeekServers, unless the interval is longer.
+const maxSeekDelay = 30 * time.Second
+
+// SeekServers calls Join with the current result of addrs whenever no server is alive, until ctx ends or this agent leaves.
+// The pause between two attempts grows from interval.
+//
+// The pool retries failed members only at their old addresses. A server that was rebuilt elsewhere knows no client, so only
+// a name or a cloud query leads to it.
+func (p *Pool) SeekServers(ctx context.Context, addrs func() []string, interval time.Duration) {
+	backoff := wait.Backoff{Min: interval, Max: max(interval, maxSeekDelay)}
+
+	for tries := 0; wait.Sleep(ctx, backoff.Delay(tries)) == nil && !p.leaving.Load(); {
+		changed := p.Changed() // before the read, so that no change is missed
+		if p.seesServer() {
+			tries = 0
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+
+		tries++
+		if _, err := p.Join(ctx, addrs()); err != nil && ctx.Err() == nil {
+			p.log.throttled("join", slog.LevelWarn, "no server is alive, and no address to join answers", "try", tries, "error", err)
+		}
+	}
+}
+
 // seesServer reports whether a server is known to be alive.
 func (p *Pool) seesServer() bool {
 	return slices.ContainsFunc(p.Servers(), func(m Member) bool { return m.Status == Alive && !m.Remembered })

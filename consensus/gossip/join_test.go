@@ -118,6 +118,39 @@ func TestJoinForeverAfterJoiningOtherwise(t *testing.T) {
 	})
 }
 
+// The only server is rebuilt at another address, to which the name in retry_join then leads.
+func TestSeekServers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server), network.agent("client", func(c *Config) { c.Server = false }))
+		client := pools[1]
+
+		var named atomic.Pointer[Pool]
+		var asked atomic.Int32
+		named.Store(pools[0])
+		go client.SeekServers(t.Context(), func() []string {
+			asked.Add(1)
+			return []string{named.Load().Addr().String()}
+		}, time.Second)
+
+		time.Sleep(time.Minute)
+		if n := asked.Load(); n != 0 {
+			t.Errorf("%d tries while a server is alive", n)
+		}
+
+		stop(t, pools[0])
+		time.Sleep(3 * time.Minute)
+		if n := asked.Load(); n < 5 || n > 20 {
+			t.Errorf("%d tries in three minutes without a server, want 5 to 20", n)
+		}
+
+		named.Store(start(t, network.agent("s1", server, func(c *Config) { c.ID = "rebuilt" })))
+		time.Sleep(2 * maxSeekDelay)
+		if m := byName(client)["s1"]; m.ID != "rebuilt" || m.Status != Alive {
+			t.Errorf("the client knows %+v, want the rebuilt server", m)
+		}
+	})
+}
+
 // Join returns when its context ends, and Close cancels the attempt, even if the peer never answers.
 func TestJoinSilentPeer(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
