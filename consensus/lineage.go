@@ -21,7 +21,8 @@ func (r *Replica) isVoter(id string) bool {
 
 // ConflictRemedy tells an operator how a server with another lineage can join the cluster.
 const ConflictRemedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export -stale), " +
-	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
+	"stop the agent, move the directory raft out of its data directory, " +
+	"set retry_join to the other servers, remove bootstrap and bootstrap_expect, start the agent; it then joins with the cluster's data"
 
 // LineageConflicts returns the peers that this server exchanges no raft RPCs with, and why.
 func (r *Replica) LineageConflicts() []LineageConflict { return r.lineages.allConflicts() }

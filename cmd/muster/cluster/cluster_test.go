@@ -59,7 +59,14 @@ func TestReloadAndLeave(t *testing.T) {
 		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 "}, Requests: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
 		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload",
 			Code: 1, Stderr: "web.json:3:5: unknown key"},
-		{Args: "leave", Responses: map[string]string{"PUT /v1/agent/leave": "200 "}, Requests: "PUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
+		{Args: "leave", Responses: map[string]string{"GET /v1/agent/self": "403 denied", "PUT /v1/agent/leave": "200 "},
+			Requests: "GET /v1/agent/self\nPUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},
+		{Args: "leave", Responses: map[string]string{
+			"GET /v1/agent/self":                `200 {"Config":{"Server":true,"NodeID":"e"}}`,
+			"GET /v1/operator/autopilot/health": `200 {"Size":5,"Servers":[{"ID":"a"},{"ID":"b"},{"ID":"c"},{"ID":"d"},{"ID":"e"}]}`,
+			"PUT /v1/agent/leave":               "200 ",
+		}, Requests: "GET /v1/agent/self\nGET /v1/operator/autopilot/health\nPUT /v1/agent/leave",
+			Stdout: "Graceful leave complete\n", Stderr: "the cluster has 4 servers, and its size is 5"},
 	} {
 		e.Check(t, program)
 	}

@@ -184,10 +184,16 @@ func (s *commandSet) leaveCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
+
+			advice := sizeAfterLeave(c.Context, agent)
 			if err := agent.Leave(c.Context); err != nil {
 				return err
 			}
+
 			fmt.Fprintln(s.Stdout, "Graceful leave complete")
+			for _, f := range advice {
+				fmt.Fprintf(s.Stderr, "Warning: %s\nWhat to do: %s\n", f.Text, f.Remedy)
+			}
 			return nil
 		}),
 	}

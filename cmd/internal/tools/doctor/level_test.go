@@ -55,6 +55,11 @@ func TestLevelAndSize(t *testing.T) {
 		{"six of three", servers(3, true, true, true, true, true, true), "set-config -min-quorum 5"},
 		{"six of five", servers(5, true, true, true, true, true, true), "set-config -min-quorum 7"},
 		{"five of three without clean-up", withoutCleanup.evaluateSize(), ""},
+		{"three of five", servers(5, true, true, true), "set-config -min-quorum 3"},
+		{"four of five", servers(5, true, true, true, true), "set-config -min-quorum 3"},
+		{"five of seven", servers(7, true, true, true, true, true), "set-config -min-quorum 5"},
+		{"two of five are down", servers(5, true, true, true, false, false), ""},
+		{"a single server", servers(3, true), ""},
 		{"a cancelled rollout", servers(3, true, true, true, false, false), ""},
 		{"a level without a size", servers(0, true, true, true, true, true), ""},
 	} {

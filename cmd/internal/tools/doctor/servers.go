@@ -45,7 +45,7 @@ func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 		f.health, f.healthErr = c.ask.serverHealth()
 	}
 
-	if f.exceedsSize() {
+	if f.evaluateSize() != nil {
 		config, err := c.Agent.AutopilotConfig(ctx, client.Query{})
 		f.keepsDead = err == nil && !config.CleanupDeadServers
 	}
@@ -74,34 +74,13 @@ func (f quorumFacts) evaluate() []Finding {
 	return slices.Concat(f.evaluateServers(), f.evaluateSize(), f.evaluateDisks())
 }
 
-// evaluateSize warns if more servers are healthy than the cluster's size protects.
+// evaluateSize is silent while the size has no effect.
 func (f quorumFacts) evaluateSize() []Finding {
-	if !f.exceedsSize() || f.keepsDead {
+	if f.health == nil || f.keepsDead {
 		return nil
 	}
 
-	servers := f.healthyServers()
-	size := f.health.Size
-	remedy := fmt.Sprintf("that is right during a replacement. To keep %d servers, "+
-		"run `muster operator autopilot set-config -min-quorum %[1]d`", api.GrownSize(size, servers))
-
-	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote",
-		servers, size)
-}
-
-func (f quorumFacts) exceedsSize() bool {
-	return f.health != nil && f.health.Size > 0 && f.healthyServers() > f.health.Size
-}
-
-func (f quorumFacts) healthyServers() int {
-	servers := 0
-	for _, s := range f.health.Servers {
-		if s.Healthy {
-			servers++
-		}
-	}
-
-	return servers
+	return EvaluateSize(f.health)
 }
 
 // evaluateDisks names the servers that report a slow disk.
@@ -195,7 +174,9 @@ const recentDifference = time.Hour
 // subject in front of it. Without -stale, another server would answer the export.
 const rejoinRemedy = "may hold acknowledged writes that the others lack. Export them on that server first: " +
 	"`muster kv export -stale > keys.json` and `muster snapshot save -stale old.snap`. " +
-	"Then stop the agent, move the directory raft out of its data directory, and start the agent: it joins with the cluster's data"
+	"Then stop the agent, and move the directory raft out of its data directory. " +
+	"Set retry_join to the other servers, and remove bootstrap and bootstrap_expect, or it may start its own cluster again. " +
+	"Start the agent: it joins with the cluster's data"
 
 func checkCopies(_ context.Context, c *agentInfo) []Finding {
 	return evaluateCopies(c.stats())
