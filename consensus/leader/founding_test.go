@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
@@ -129,6 +130,25 @@ func TestFounderYields(t *testing.T) {
 		}
 		if err := f.bootstrap(t.Context(), plan); s1.HasState() != tc.founds {
 			t.Errorf("%s: founded is %t, with the error %v", tc.name, s1.HasState(), err)
+		}
+	}
+}
+
+func TestSizeIfOnlySomeHaveANumber(t *testing.T) {
+	for servers, want := range map[string]int{
+		"s1, s2, s3, s4, s5 5":                   5,
+		"s1, s2, s3, s4, s5 5 failed":            5,
+		"s1 3, s2, s3, s4 5 failed, s5 5 failed": 3,
+	} {
+		known := knownServers(t, servers)
+
+		var seats []consensus.Server
+		for _, m := range known {
+			seats = append(seats, consensus.Server{ID: m.ID, Voter: true})
+		}
+
+		if got := sizeOf(catalog.Autopilot{}, 0, seats, Holders(known)); got != want {
+			t.Errorf("%s: the size is %d, want %d", servers, got, want)
 		}
 	}
 }

@@ -127,10 +127,10 @@ type Leader struct {
 func (d *Leader) ServerHealth(id string) (ServerHealth, bool) { return d.health.get(id) }
 
 // Dead reports whether a server in raft is dead. m is its member, or nil if gossip knows none. Gossip's opinion does not
-// count while the server keeps up with this leader.
+// count while the server keeps up with this leader. A server that has restarted as a client casts no vote, so it is dead too.
 func (d *Leader) Dead(id string, m *gossip.Member) bool {
 	k, _ := d.health.get(id)
-	return !k.Healthy && (m == nil || m.Status == gossip.Failed)
+	return !k.Healthy && (m == nil || m.Status == gossip.Failed || !m.Server)
 }
 
 // Run runs the duties during each term that leading announces, until ctx ends.
@@ -277,7 +277,7 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 		m := known[catalog.Fold(r.ID)]
 		if k, _ := d.health.get(r.ID); d.Dead(r.ID, m) {
 			missing[r.ID] = true
-		} else if k.Healthy && m != nil && m.Status == gossip.Alive {
+		} else if k.Healthy && RunsAsServer(m) {
 			s.healthy[r.ID] = k.Since
 			if n, is := newcomerOf(k, now); is && r.Voter {
 				s.newcomers = append(s.newcomers, n)

@@ -28,7 +28,7 @@ func (s *clusterState) planLevel(d *plan, lineage catalog.Lineage) {
 // nextLevel returns the newest level that every server in raft supports, or max_level if that is lower. It is 0 while
 // gossip does not know one of them, because that server may be the one that holds the level back.
 func (s *clusterState) nextLevel() int {
-	members := s.raftMembers()
+	members := s.holders() // a server that runs as a client may return with that release
 	level := catalog.Level
 
 	var servers []gossip.Member

@@ -56,6 +56,9 @@ func (s *clusterState) raftMembers() map[string]*gossip.Member {
 	return byID
 }
 
+// RunsAsServer reports whether the member that has a seat in raft is alive, and still a server. m may be nil.
+func RunsAsServer(m *gossip.Member) bool { return m != nil && m.Server && m.Status == gossip.Alive }
+
 // planServer adds a live server to raft as a non-voter, updates a changed address, and promotes a server that has been
 // healthy for long enough. No server is promoted while a dead voter is about to be removed, so each new voter replaces
 // one dead voter.
@@ -134,7 +137,7 @@ func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) 
 	}
 
 	d.remove = append(d.remove, r.ID)
-	if m := members[catalog.Fold(r.ID)]; m != nil {
+	if m := s.holders()[catalog.Fold(r.ID)]; m != nil {
 		d.expel = append(d.expel, m.Name)
 	}
 }
@@ -232,7 +235,7 @@ func MayLeave(id string, servers []consensus.Server, members []gossip.Member) er
 	votes, voters, alive, waiting, dead := false, 0, 0, 0, []string(nil)
 	for _, s := range servers {
 		m := by[catalog.Fold(s.ID)]
-		lives := m != nil && m.Status == gossip.Alive
+		lives := RunsAsServer(m)
 		switch {
 		case catalog.EqualFold(s.ID, id):
 			votes = s.Voter

@@ -142,6 +142,7 @@ func TestMayLeave(t *testing.T) {
 		{"all are alive", "id-s3", []string{"s1 server", "s2 server", "s3 server"}, []string{"s1", "s2", "s3"}, ""},
 		{"one is dead", "id-s3", []string{"s1 server", "s2 server failed", "s3 server"}, []string{"s1", "s2", "s3"},
 			"only 1 of 2 that have a vote are alive. First start s2 (id id-s2) again"},
+		{"one has become a client", "id-s3", []string{"s1 server", "s2", "s3 server"}, []string{"s1", "s2", "s3"}, "only 1 of 2"},
 		{"one is unknown", "id-s3", []string{"s1 server", "s3 server"}, []string{"s1", "s2", "s3"}, "First start 10.0.0.2:8300 (id id-s2) again"},
 		{"the dead one was renamed and is alive", "id-s3", []string{"a2#s2 server", "s1 server", "s2 server failed", "s3 server"}, []string{"s1", "s2", "s3"}, ""},
 		{"one of five is dead", "id-s3", []string{"s1 server", "s2 server failed", "s3 server", "s4 server", "s5 server"}, []string{"s1", "s2", "s3", "s4", "s5"}, ""},

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"slices"
 
 	"muster/catalog"
@@ -38,16 +39,23 @@ func (d *Leader) Size() int {
 
 // sizeOf returns the largest of three, min_quorum and bootstrap_expect. expect is the leader's own. That of the other live
 // servers counts too, so that the size does not change with the leader.
+//
+// The number of a dead server counts only if no live one has any. It may be left from a cancelled rollout. But if only one
+// of five servers has the key, its death must not shrink the cluster.
 func sizeOf(autopilot catalog.Autopilot, expect int, servers []consensus.Server, members map[string]*gossip.Member) int {
-	size := max(minSize, int(autopilot.MinQuorum), expect)
+	ofDead := 0
 
 	for _, r := range servers {
-		if m := members[catalog.Fold(r.ID)]; m != nil && m.Status == gossip.Alive {
-			size = max(size, m.Expect)
+		switch m := members[catalog.Fold(r.ID)]; {
+		case m == nil:
+		case m.Status == gossip.Alive:
+			expect = max(expect, m.Expect)
+		case m.Status == gossip.Failed:
+			ofDead = max(ofDead, m.Expect)
 		}
 	}
 
-	return size
+	return max(minSize, int(autopilot.MinQuorum), cmp.Or(expect, ofDead))
 }
 
 func (s *clusterState) size() int { return sizeOf(s.autopilot, s.expect, s.servers, s.holders()) }

@@ -133,3 +133,27 @@ func TestRetryMax(t *testing.T) {
 		}
 	})
 }
+
+// A server restarts as a client without a leave, and a new server takes its seat.
+func TestServerBecomesClient(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 3, 0)
+		c.joinWAN()
+		former := c.by["s3"]
+		c.kill(former)
+
+		again := former.setup
+		again.client = true
+		c.start(again)
+		c.by["s1"].shows("/v1/operator/autopilot/health", 429, "it has become a client")
+		c.by["s1"].awaitFailedInWAN(1)
+
+		c.awaitVoter(c.start(setup{name: "s4", dataDir: t.TempDir(), expect: 3}))
+		c.awaitStable()
+		c.by["s1"].awaitFailedInWAN(0)
+
+		if i := c.leader().node.Snapshot().Instance("s3", "consul"); i != nil {
+			t.Errorf("the servers' service still has %+v", i)
+		}
+	})
+}

@@ -45,7 +45,8 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	running := a.config().Settings(a.node.ID)
 	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
-	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks"
+	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks, " +
+		"leave_on_terminate, skip_leave_on_interrupt"
 	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
 		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
 			t.Errorf("reload: %q, %v", changed, err)

@@ -12,7 +12,6 @@ import (
 	"muster/consensus"
 	"muster/consensus/enroll"
 	"muster/consensus/federation"
-	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
 )
@@ -46,7 +45,7 @@ func (o *Operator) RaftServers() api.RaftConfiguration {
 
 // RemoveServer implements httpapi.Operator.
 func (o *Operator) RemoveServer(ctx context.Context, id string) error {
-	if m := o.Node.MemberByID(id); m != nil && m.Status == gossip.Alive {
+	if leader.RunsAsServer(o.Node.MemberByID(id)) {
 		members, _ := o.Node.Members()
 		if err := leader.MayLeave(id, o.Replica.Servers(), members); err != nil {
 			return err
@@ -74,13 +73,17 @@ func (o *Operator) Health() ([]api.AutopilotServerHealth, error) {
 	var out []api.AutopilotServerHealth
 	for _, s := range o.Replica.Servers() {
 		h := api.AutopilotServerHealth{ID: s.ID, Address: s.Address, Leader: s.Leader, Voter: s.Voter, SerfStatus: api.MemberNone.String(), LastContact: never.String()}
-		if m := o.Node.MemberByID(s.ID); m != nil {
+		m := o.Node.MemberByID(s.ID)
+		if m != nil {
 			h.Name, h.MusterVersion, h.SerfStatus = m.Name, m.Build, memberStatus[m.Status].String()
 		}
 		if k, known := o.Leader.ServerHealth(s.ID); known {
 			h.Healthy, h.Problem, h.StableSince = k.Healthy, k.Problem, k.Since.UTC()
 			h.LastContact, h.LastTerm, h.LastIndex = k.LastContact.String(), k.Term, k.LastIndex
 			h.ClockOffset, h.SlowDisk = convert.OptionalDuration(k.ClockOffset), convert.OptionalDuration(k.SlowDisk)
+		}
+		if m != nil && !m.Server && !h.Healthy {
+			h.Problem = "it has become a client. Start it as a server again, or run `muster operator raft remove-peer -id " + s.ID + "`"
 		}
 		out = append(out, h)
 	}

@@ -182,9 +182,14 @@ func (n *Node) Alone() bool {
 	return true
 }
 
-// Expel marks a failed local server as left, in both gossip pools.
+// Expel marks a failed local server as left, in both gossip pools. One that runs as a client leaves only the WAN pool.
 func (n *Node) Expel(name string) error {
-	err := n.LAN.ForceLeave(name, false)
+	isClient := slices.ContainsFunc(n.LAN.Members(), func(m gossip.Member) bool { return m.Name == name && isAlive(m) && !m.Server })
+
+	var err error
+	if !isClient {
+		err = n.LAN.ForceLeave(name, false)
+	}
 	if n.WAN == nil {
 		return err
 	}
