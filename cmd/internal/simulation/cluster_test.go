@@ -230,6 +230,7 @@ var actions = map[string]map[string]action{
 		"recover":           (*cluster).recover,         // At continues alone by peers.json, and the other servers lose their data
 		"add-server":        (*cluster).addServer,       //
 		"retire":            (*cluster).retire,          // the server At leaves for good; with Off it dies
+		"demote":            (*cluster).demote,          // the server At ends as Value says, runs as a client, and becomes a server again
 		"replace-servers":   (*cluster).replaceServers,  // all at once; the old ones end as Value says, and At returns
 		"cancel-rollout":    (*cluster).cancelRollout,   // Size new servers run for Time, or until they have replaced At; they end as Value says
 		"rotate-key":        (*cluster).rotateKey,       // of gossip, At

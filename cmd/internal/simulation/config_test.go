@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	mdns "github.com/miekg/dns"
@@ -111,7 +112,7 @@ func (c *cluster) configureByHand(h *host, cfg object) {
 		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join
 	case h.Server && c.Servers == 1 && h.Label != "s1":
 		cfg["retry_join"] = join // with bootstrap_expect 1 it could start a cluster of its own
-	case h.Server:
+	case h.Server && c.hasNumber(h):
 		cfg["bootstrap_expect"], cfg["retry_join"] = c.Servers, join
 	default:
 		cfg["retry_join"] = join
@@ -132,6 +133,14 @@ func (c *cluster) configureByHand(h *host, cfg object) {
 	if c.TLS {
 		cfg["tls"], cfg["ports"] = object{"defaults": c.issueCert(h)}, object{"dns_tls": 853}
 	}
+}
+
+// hasNumber reports whether a server has bootstrap_expect.
+func (c *cluster) hasNumber(h *host) bool {
+	n, err := strconv.Atoi(h.Label[1:])
+	must(err)
+
+	return c.Unnumbered == 0 || (n > c.Unnumbered && n <= c.Servers)
 }
 
 // everAdded reports whether the server with this number has been installed.

@@ -73,7 +73,7 @@ func (s saved) clone() saved {
 	return out
 }
 
-func (h *host) homeServer() bool  { return h.Label[0] == 's' }
+func (h *host) homeServer() bool  { return h.Label[0] == 's' && h.Server }
 func (h *host) open() bool        { return h.Label[0] == 'o' }
 func (h *host) answers() bool     { return h.agent != nil && !h.paused && !h.expelled }
 func (h *host) configDir() string { return filepath.Join(h.dir, "config") }

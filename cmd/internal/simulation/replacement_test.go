@@ -12,9 +12,9 @@ import (
 // seatTime is how long the leader may take to remove dead servers beyond the size. It must find them dead for 10 s.
 const seatTime = 25 * time.Second
 
-// keepSeats follows the steps for growing. An enrolled cluster has no bootstrap_expect that keeps it at five servers.
+// keepSeats follows the steps for growing. bootstrap_expect keeps a cluster at five servers only if all have it.
 func (c *cluster) keepSeats(at *host) {
-	if c.Enrolled && c.Servers > 3 {
+	if (c.Enrolled || c.Unnumbered > 0) && c.Servers > 3 {
 		at.insist("PUT", "/v1/operator/autopilot/configuration", jsonOf(object{"MinQuorum": c.Servers}))
 	}
 }
@@ -122,6 +122,32 @@ func (c *cluster) replaceServers(s plan.Step) bool {
 		c.awaitSeats(c.named(fmt.Sprint("s", next))[0], voters)
 	}
 	return c.heal(s)
+}
+
+// demote restarts a server as a client, without a leave, and later as a server again. Meanwhile it counts as a dead server.
+func (c *cluster) demote(s plan.Step) bool {
+	h := c.answering(s.At)
+	if !c.canLoseData(h) || !h.Server || c.Enrolled {
+		return false
+	}
+
+	servers := len(c.named("servers"))
+	seats := max(servers-1, min(servers, c.size()))
+	c.votersKnown = false
+
+	c.restartInRole(h, s.Value, false)
+	c.observe(seatTime)
+	c.awaitSeats(c.named("servers")[0], seats)
+	c.restartInRole(h, s.Value, true)
+
+	return c.heal(s)
+}
+
+func (c *cluster) restartInRole(h *host, how string, server bool) {
+	c.stopAgent(h, how)
+	h.Server = server
+	c.writeConfig(h)
+	c.startAgent(h)
 }
 
 func (c *cluster) awaitSeats(at *host, want int) {

@@ -151,6 +151,7 @@ var operations = []choice{
 	{3, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).replaceServers},
 	{3, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).cancelRollout},
 	{1, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).moveServer},
+	{6, func(s Setup) bool { return s.Servers >= 3 && !s.Enrolled }, (*drawer).demote},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "move"}) }},
 	{3, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "rename"}) }},
 	{2, func(s Setup) bool { return s.GossipKey }, func(d *drawer) { d.add(Step{Do: "rotate-key", At: d.server()}) }},
@@ -201,6 +202,8 @@ func (d *drawer) configure(seed uint64) {
 	d.Open = d.ACL && d.chance(2)
 	if seed%2 == 0 {
 		d.Enrolled, d.ACL, d.GossipKey, d.TLS, d.Open = true, true, true, false, false
+	} else {
+		d.Unnumbered = d.IntN(d.Servers)
 	}
 	for n := range d.Servers {
 		d.hosts = append(d.hosts, fmt.Sprint("s", n+1))

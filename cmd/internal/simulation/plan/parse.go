@@ -47,6 +47,8 @@ func (p *Plan) parseSetup(line string) error {
 	switch err := decodeLine(line, &p.Setup); {
 	case err != nil || p.Servers < 1:
 		return errors.Join(errNoSetup, err)
+	case p.Unnumbered >= p.Servers:
+		return errors.New("one server needs bootstrap_expect, so Unnumbered must be below Servers")
 	case p.Enrolled && !(p.ACL && p.GossipKey):
 		return errors.New("an enrolled cluster also needs ACL and GossipKey")
 	}
@@ -60,6 +62,7 @@ var values = map[string][]string{
 	"backend": statuses, "service": statuses, "node-check": append([]string{""}, statuses...),
 	"disk": {"slow", "hung", "full"}, "bounce": {"stop", "kill"}, "watch": {"", "stream"}, "maintenance": {"", "drain"},
 	"drop": {"", "replies"}, "lock": {"", "release", "delete"}, "lose-servers": {"drop", "kill", "power-cut"},
+	"demote":         {"stop", "kill"},
 	"second-address": {"docker", "floating", "vpn"},
 	"hold":           {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy", "no-storage"}, "repair-api-server": {"", "compacted"},
 }

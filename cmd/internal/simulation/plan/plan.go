@@ -21,6 +21,8 @@ type Setup struct {
 	Seed    uint64 // of the network, the workload and the checks
 	Servers int
 	Clients int
+	// Unnumbered is how many of the first servers have no bootstrap_expect. Servers that are added later then lack it too.
+	Unnumbered int `json:",omitempty"`
 	// Enrolled means that init and enroll set the hosts up. It needs ACL and GossipKey, and excludes Open and TLS.
 	Enrolled  bool `json:",omitempty"`
 	Remote    bool `json:",omitempty"` // there is a second datacenter

@@ -30,6 +30,15 @@ func (d *drawer) cancelRollout() {
 	d.add(s)
 }
 
+// demote turns a server into a client for a while. With one more server, its seat is beyond the size.
+func (d *drawer) demote() {
+	if d.chance(2) {
+		d.add(Step{Do: "add-server"}, Step{Do: "heal"})
+	}
+
+	d.add(Step{Do: "demote", At: one(d, "leader", "follower"), Value: one(d, values["demote"]...)})
+}
+
 // moveServer moves a server while a client restarts, which may then learn the new address before the others do.
 func (d *drawer) moveServer() {
 	d.add(Step{Do: "move", At: d.server()}, Step{Do: "bounce", At: "c1", Value: "kill"})

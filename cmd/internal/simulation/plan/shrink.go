@@ -31,7 +31,7 @@ func Shrink(p Plan, deadline time.Time, fails func(Plan) bool) Plan {
 		func(s *Setup) { s.ACL, s.Open = s.Enrolled, false }, func(s *Setup) { s.TLS = false }, func(s *Setup) { s.GossipKey = s.Enrolled },
 		func(s *Setup) { s.Signing = false }, func(s *Setup) { s.Transfers = false }, func(s *Setup) { s.Recursors = false },
 		func(s *Setup) { s.ShortLog = false }, func(s *Setup) { s.Guard = "" }, func(s *Setup) { s.Settings = nil },
-		func(s *Setup) { s.Kubernetes = false },
+		func(s *Setup) { s.Kubernetes = false }, func(s *Setup) { s.Unnumbered = 0 },
 	} {
 		smaller := p
 		simplify(&smaller.Setup)
