@@ -33,7 +33,7 @@ type host struct {
 	started   time.Time     // zero while the agent does not run
 	startTime time.Duration // how long it takes to become current
 	current   bool          // it has all changes that the model has expired
-	witnessed []period      // when it was current, since it last lost its data
+	witnessed []period      // when it was a current server, since it last lost its data
 	vanished  time.Time     // when its host last lost power
 }
 
@@ -43,7 +43,10 @@ type period struct{ from, to time.Time }
 func (h *host) advance(from time.Time) {
 	h.up.expire(from)
 	if !h.current && !h.started.IsZero() && time.Since(later(from, h.started)) >= h.startTime {
-		h.current, h.witnessed = true, append(h.witnessed, period{from: time.Now()})
+		h.current = true
+		if h.Server {
+			h.witnessed = append(h.witnessed, period{from: time.Now()})
+		}
 	}
 	if h.row.is(latest, NodeRow{}) { // the servers remove it
 		h.row.expire(from)
@@ -57,7 +60,7 @@ func (h *host) advance(from time.Time) {
 
 // fallBehind says that the agent must catch up.
 func (h *host) fallBehind() {
-	if last := len(h.witnessed) - 1; h.current && last >= 0 {
+	if last := len(h.witnessed) - 1; h.current && h.Server && last >= 0 {
 		h.witnessed[last].to = time.Now()
 	}
 	h.current = false
