@@ -224,9 +224,18 @@ func (m *Monitor) setMembers(ctx context.Context, work *sync.WaitGroup, members 
 
 // recordedState returns the earlier verdict that a new leader continues from. It is Unknown for a node that passes,
 // because that needs new evidence.
+//
+// Gossip lists a dead host for days after an operator has removed its node, and the verdict with it. Such a host stays
+// failed. Otherwise three of them would look like clients that have just gone silent, and pause all verdicts.
 func recordedState(snap *state.Snapshot, m Member) State {
-	switch node, is := snap.Node(m.Name), snap.NodeCondition(m.Name); {
-	case is == "" || !catalog.EqualFold(node.ID, m.ID):
+	is := snap.NodeCondition(m.Name)
+	recorded := is != "" && catalog.EqualFold(snap.Node(m.Name).ID, m.ID)
+
+	switch {
+	case !recorded && m.Dead:
+		return Failed
+	case !recorded:
+		return Unknown
 	case is == health.Dead:
 		return Failed
 	case !health.Reports(is):

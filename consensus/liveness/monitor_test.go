@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -100,5 +103,31 @@ func TestLateAnswersSlowExaminationsDown(t *testing.T) {
 				t.Errorf("answers after %v: %d examinations a second, want %d to %d", tc.delay, n, tc.least, tc.most)
 			}
 		})
+	}
+}
+
+func TestWhatANewLeaderContinuesFrom(t *testing.T) {
+	const id, otherID = "11111111-1111-1111-1111-111111111111", "22222222-2222-2222-2222-222222222222"
+	s := state.New()
+	_, err := s.Apply(1, &command.Register{
+		Node:   catalog.Node{Name: "listed", ID: id, Address: "10.0.0.1"},
+		Checks: []*catalog.Check{health.NodeCheck("listed", health.Alive)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, tc := range map[string]struct {
+		member Member
+		want   State
+	}{
+		"gossip alone fails no node":         {Member{Name: "listed", ID: id, Dead: true}, Unknown},
+		"a new host needs evidence":          {Member{Name: "new", ID: otherID}, Unknown},
+		"a dead host was deregistered":       {Member{Name: "removed", ID: otherID, Dead: true}, Failed},
+		"another node has a dead one's name": {Member{Name: "listed", ID: otherID, Dead: true}, Failed},
+	} {
+		if got := recordedState(s.Snapshot(), tc.member); got != tc.want {
+			t.Errorf("%s: the state is %d, want %d", name, got, tc.want)
+		}
 	}
 }
