@@ -52,6 +52,8 @@ type tagTimer struct {
 	holder state.RowRef
 	began  time.Time
 	outage time.Time // when the servers last seemed to be cut off, or zero
+	// allAway is the last result of [awayWithAllClients] for a holder that is not heard.
+	allAway bool
 }
 
 // run works for one term, until ctx ends. A claim that waits gets a pass every contestInterval, also after a failure.
@@ -96,7 +98,8 @@ func (c *tagClock) due(snap *state.Snapshot, contests []tags.Contest, now time.T
 		if waits != tags.AtOnce {
 			timer := c.timerOf(snap, contest, now)
 			running[contest.Role] = timer
-			if end := c.end(timer, contest.Holder, heir, waits); now.Before(end) {
+			end := wait.Later(c.end(timer, contest.Holder, heir, waits), c.cutOffEnd(timer))
+			if now.Before(end) {
 				next = earlier(next, end)
 				continue
 			}
@@ -134,7 +137,13 @@ func (c *tagClock) timerOf(snap *state.Snapshot, contest tags.Contest, now time.
 	if timer.holder != holder {
 		timer = tagTimer{holder: holder, began: now}
 	}
-	if !contest.Holder.Heard() && (c.silence.PausedFor() > 0 || awayWithAllClients(snap, holder.Node)) {
+
+	away := !contest.Holder.Heard()
+	allAway := away && awayWithAllClients(snap, holder.Node)
+	clientsReturn := timer.allAway && !allAway
+	timer.allAway = allAway
+
+	if clientsReturn || (away && c.silence.PausedFor() > 0) {
 		timer.outage = now
 	}
 	if contest.Holder.BrokenSince(c.termIndex) { // a rival that was promoted without a leader may not have reported yet
@@ -143,7 +152,23 @@ func (c *tagClock) timerOf(snap *state.Snapshot, contest tags.Contest, now time.
 	return timer
 }
 
-// end returns when the heir gets the tag.
+// cutOffEnd returns until when a holder keeps its tag because no client reports, or zero.
+//
+// The servers may be cut off, and the holder still at work. But the other clients may also have died long ago, and then
+// nobody ever returns. So the wait ends with cut_off_grace, like that of the verdicts.
+func (c *tagClock) cutOffEnd(timer tagTimer) time.Time {
+	if !timer.allAway {
+		return time.Time{}
+	}
+
+	since := c.silence.SilentSince(timer.holder.Node)
+	if since.IsZero() {
+		since = timer.began
+	}
+	return since.Add(c.limits().CutOff)
+}
+
+// end returns when the heir gets the tag, unless all clients are away.
 func (c *tagClock) end(timer tagTimer, holder, heir *tags.Claimant, waits tags.Wait) time.Time {
 	limits := c.limits()
 	grace := limits.Serving

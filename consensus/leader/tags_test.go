@@ -94,7 +94,9 @@ func TestWhenARivalGetsATag(t *testing.T) {
 		"the grace is over":        "a dead, 1m, b claims, 0.3s, b holds",
 		"an outage":                "b claims, a dead, b dead, 36s, b alive, 14s, a alive, 1m, a holds",
 		"a death during an outage": "b claims, a dead, b dead, 36s, b alive, 14s, a holds, 2s, b holds",
-		"a rival on the server":    "s claims, a dead, b dead, 1m, b alive, 14s, a holds, 2s, s holds",
+		"a rival on the server":    "s claims, a dead, b dead, 25s, b alive, 14s, a holds, 2s, s holds",
+		"the last client dies":     "s claims, b dead, 1m, a dead, 29s, a holds, 2s, s holds",
+		"the rival comes after it": "b dead, a dead, 1m, s claims, 0.3s, s holds",
 		"a blocked port":           "b claims, a announcing, 1m, a announces, 4.9s, a holds, 1s, b holds",
 	} {
 		for _, level := range []int{catalog.LevelRoles, catalog.LevelBreaks} {
@@ -137,7 +139,7 @@ func playRoles(t *testing.T, level int, script string) {
 		clock := &tagClock{
 			applier: c, snapshot: s.Snapshot, exclusions: c.overlay.Exclusions, silence: c, log: slog.New(slog.DiscardHandler),
 			limits: func() liveness.Limits {
-				return liveness.Limits{Silence: liveness.DefaultSilence, Serving: 5 * time.Second}
+				return liveness.Limits{Silence: liveness.DefaultSilence, Serving: 5 * time.Second, CutOff: 30 * time.Second}
 			},
 		}
 		for step := range strings.SplitSeq(script, ", ") {
