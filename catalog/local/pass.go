@@ -16,6 +16,10 @@ import (
 // pass sends the differences between the store and the catalog. sent reports whether the catalog answered every
 // command. If it rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
+	if err := y.cfg.CheckOwner(ctx); err != nil {
+		return false, err
+	}
+
 	node := y.cfg.Store.cfg.Node()
 	d := planner{node: node, done: newRows(), refused: y.refused, reported: y.reported, acls: y.cfg.ACLs}
 	defer y.publishRefusals(&d)

@@ -37,6 +37,8 @@ type SyncConfig struct {
 	Snapshot func() *state.Snapshot
 	// ACLs is nil if they are off.
 	ACLs ACLs
+	// CheckOwner returns an error if the node belongs to another agent. A pass then writes nothing. It may be nil.
+	CheckOwner func(context.Context) error
 	// Interval is the time between passes that compare all rows, with 10% jitter. Zero means one minute. It grows with the cluster,
 	// because all agents use the same few servers; see Agents.
 	Interval time.Duration
@@ -116,6 +118,9 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.CheckOwner == nil {
+		cfg.CheckOwner = func(context.Context) error { return nil }
 	}
 	if cfg.Observe == nil {
 		cfg.Observe = func(time.Duration) {}

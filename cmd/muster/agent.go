@@ -136,6 +136,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		}
 		cfg = moved.Config
 		opts.FormerAddr = moved.FormerAddr
+		opts.Cloned = moved.Cloned
 		err = sup.start(func() (daemon, error) {
 			dns.takeFrom(a)
 

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// Refusal says why this enrolled host is out of the cluster. The zero value means that it is not. It is safe for
+// Refusal says why this host is out of the cluster. The zero value means that it is not. It is safe for
 // concurrent use.
 type Refusal struct {
 	reason  atomic.Pointer[error]

@@ -190,6 +190,9 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 			return d.refuse(r)
 		}
 		me := candidate{d.cfg.Name, d.addr, d.selfMeta()}
+		if c.meta.ID == me.meta.ID && c.addr != me.addr {
+			d.sameID.Store(new(c.addr))
+		}
 		if r := checkHolder(holder{name: c.name, id: c.meta.ID, addr: c.addr}, me); r != nil {
 			return d.refuse(r)
 		}

@@ -42,6 +42,9 @@ type Pool struct {
 	failedAddr   atomic.Pointer[netip.AddrPort] // an earlier address at which others count this agent as failed, or nil
 	staleAddrSet chan struct{}                  // wakes reconnectLoop
 
+	// sameID is the other address at which a join last showed a live member with this agent's ID, or nil.
+	sameID atomic.Pointer[netip.AddrPort]
+
 	selfMu     sync.Mutex
 	self       meta
 	publishing longlock.Mutex // serializes publish

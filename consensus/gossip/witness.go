@@ -115,6 +115,21 @@ func (p *Pool) HasTwinAt(ctx context.Context, at netip.Addr) bool {
 	return p.pinger.reach(ctx, p.selfAt(netip.AddrPortFrom(at, p.addr.Port())))
 }
 
+// HasOriginalAt is like HasTwinAt, for an agent with this agent's ID that may have another name or port.
+func (p *Pool) HasOriginalAt(ctx context.Context, name string, ip netip.Addr) bool {
+	at := netip.AddrPortFrom(ip, p.addr.Port())
+	if seen := p.sameID.Load(); seen != nil && seen.Addr() == ip {
+		at = *seen
+	}
+	if at == p.addr { // this agent was renamed
+		return false
+	}
+
+	original := p.selfAt(at)
+	original.Name = name
+	return p.pinger.reach(ctx, original)
+}
+
 // AskWitness asks one member to reach another, and waits for its report until ctx ends. With overTCP, the request and
 // the report do not depend on UDP.
 //

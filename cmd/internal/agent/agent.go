@@ -79,6 +79,8 @@ type Options struct {
 	Host hostaddr.Host
 	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
 	FormerAddr netip.Addr
+	// Cloned is why the agent before this one has left its node to another host, or nil. This agent then only reads.
+	Cloned error
 	// EnrollAgain replaces a client's credentials if it was revoked for its absence, and reports whether it has. It needs
 	// LoadConfig. If it is nil, such an agent stays out.
 	EnrollAgain func(ctx context.Context, servers []string) (bool, error)
@@ -115,8 +117,9 @@ type Agent struct {
 	tags        *cluster.Tags
 	autojoin    *autojoin.Resolver
 	remoteViews *federation.Views
-	addresses   *address.Watcher // nil: the agent does not move
-	current     chan struct{}    // closed when the catalog has caught up with the cluster
+	addresses   *address.Watcher    // nil: the agent does not move
+	clones      *cluster.CloneWatch // nil on servers and enrolled hosts
+	current     chan struct{}       // closed when the catalog has caught up with the cluster
 
 	// This node's services and checks.
 	journal   *restartstate.Journal // saves the state of checks for the next start

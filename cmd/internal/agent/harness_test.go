@@ -136,6 +136,8 @@ type setup struct {
 	after   *testAgent      // take over this agent's host, and its server and gossip ports; nil: new ports
 
 	configDir string // empty: a new one
+	machine   string // the name of its host in virtual time; empty: the node's
+	cloned    error  // see Options.Cloned
 }
 
 // startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
@@ -165,7 +167,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 		a.write(name, text)
 	}
 	name := cmp.Or(s.name, "n1")
-	addr, network := a.placeOnHost(name)
+	addr, network := a.placeOnHost(cmp.Or(s.machine, name))
 	flags := map[string]any{"node_name": name, "ports.dns": 0, "ports.http": 0, "ports.server": 0, "ports.serf_lan": 0, "ports.serf_wan": 0}
 	if s.join != nil {
 		flags["retry_join"] = s.join
@@ -211,7 +213,9 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	}
 	log := &logBuffer{}
 	a.log = log
-	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: network, FallbackEpoch: "test"})
+	a.Agent, err = New(cfg, Options{
+		Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: network, FallbackEpoch: "test", Cloned: s.cloned,
+	})
 	if err != nil {
 		return nil, err
 	}

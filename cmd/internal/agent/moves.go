@@ -13,6 +13,7 @@ import (
 type Move struct {
 	Config     config.Config
 	FormerAddr netip.Addr // see [Options.FormerAddr]
+	Cloned     error      // see [Options.Cloned]
 }
 
 // Moves delivers a move when the host has got or replaced this agent's address, or the agent has enrolled again or found
@@ -28,6 +29,10 @@ func (a *Agent) restart(next config.Config) {
 		move.FormerAddr = a.opts.FormerAddr
 	}
 
+	a.requestMove(move)
+}
+
+func (a *Agent) requestMove(move Move) {
 	select {
 	case a.moves <- move:
 	default: // it has been asked already

@@ -45,6 +45,9 @@ func (a *Agent) Start() error {
 			a.background("return", a.awaitReturn)
 		}
 	}
+	if a.clones != nil && a.copied {
+		a.background("clone", a.replaceOriginal)
+	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
 	if a.dns != nil && a.enforcer != nil {
@@ -64,7 +67,7 @@ func (a *Agent) Start() error {
 	}
 	a.background("sources", func(ctx context.Context) { a.sources.Run(ctx, a.registrar) })
 	a.background("local sync", func(ctx context.Context) {
-		if a.copied || a.sources.AwaitLocal(ctx) != nil {
+		if a.copied || a.startsAsClone(ctx) || a.sources.AwaitLocal(ctx) != nil {
 			return
 		}
 		if a.journal.First() {

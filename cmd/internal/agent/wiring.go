@@ -87,6 +87,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 
+	a.buildCloneWatch(cfg)
 	a.buildSources(cfg)
 
 	// This node's registrations, and the loop that syncs them to the catalog.
@@ -126,6 +127,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		Agents:      func() int { return len(a.node.LAN.Members()) },
 		Logger:      a.logs.With("component", "sync"),
 		Observe:     a.metrics.Checks.Applied,
+		CheckOwner:  a.checkOwner,
 		OnSyncState: a.syncState.Set,
 	})
 

@@ -194,14 +194,14 @@ func (rp *Reporter) addCertificates(out stats.Values) {
 	addCertificate(out, stats.HTTPSPort, rp.HTTPSCerts)
 	addCertificate(out, stats.DNSPort, rp.DNSCerts)
 
+	if err := rp.Node.Refusal.Err(); err != nil {
+		out.SetText(stats.HostRefusal, err.Error())
+	}
 	if rp.Renewer == nil {
 		return
 	}
 
 	out.SetFlag(stats.Renews, true)
-	if err := rp.Node.Refusal.Err(); err != nil {
-		out.SetText(stats.HostRefusal, err.Error())
-	}
 	if err := rp.Renewer.Failure(); err != nil {
 		out.SetText(stats.RenewalError, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
