@@ -12,8 +12,10 @@ import (
 	"os/signal"
 	"reflect"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -48,19 +50,26 @@ func (s *commandSet) agentCommand() *cli.Command {
 			onlyLooks := c.Bool("check") || c.Bool("dry-run")
 			from.Published = agent.PublishedAddr(slog.New(slog.NewTextHandler(s.Stderr, nil)), onlyLooks)
 
+			var choices []string
+			if file := c.String(devInsteadFlag); file != "" {
+				var choice string
+				from, choice = devInsteadOf(file, from)
+				choices = append(choices, choice)
+			}
+
 			if c.Bool("check") {
 				return s.checkRestart(from)
 			}
 			if c.Bool("dry-run") {
 				return s.rehearseAdoption(c, from)
 			}
-			return s.runAgent(c.Context, from)
+			return s.runAgent(c.Context, from, choices)
 		},
 	}
 }
 
-// runAgent runs an agent until it gets a signal, is told over HTTP to leave, or ctx ends.
-func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err error) {
+// runAgent runs an agent until it gets a signal, is told over HTTP to leave, or ctx ends. It logs choices as warnings.
+func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions, choices []string) (err error) {
 	if runtime.GOOS == "windows" {
 		return errors.New("agents run on Linux, macOS and FreeBSD; on Windows, muster talks to an agent elsewhere: set -http-addr")
 	}
@@ -76,7 +85,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	copies, warnings := logging.OpenCopies(cfg.LogCopies, cfg.LogJSON, s.Name)
 	defer func() { copies.Close(err) }()
 	defer logging.ResetStandard()
-	cfg.Warnings = append(cfg.Warnings, warnings...)
+	cfg.Warnings = slices.Concat(choices, cfg.Warnings, warnings)
 	// Ignore SIGPIPE, so that the agent survives when the reader of its log exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)
@@ -86,11 +95,12 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		return sig == os.Interrupt && !cfg.SkipLeaveOnInt || sig == syscall.SIGTERM && cfg.LeaveOnTerm
 	}}
 	build := readBuildInfo()
+	synced := make(chan struct{})
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
 		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: from.Load,
 		ControlSocket: s.Env(console.ControlEnv), Host: new(hostaddr.Polled), EnrollAgain: enroll.Again(s.Console, from.Paths),
-		TakeStandardLog: true,
+		TakeStandardLog: true, Synced: sync.OnceFunc(func() { close(synced) }),
 	}
 	if cfg.DevMode {
 		opts.Host = nil // a restart would lose its data
@@ -122,8 +132,13 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	defer attempt.ClearMarks()
 
 	sup.manager = newServiceManager(a.Logger())
-	if cfg.DevMode {
+	if cfg.DevMode && !cfg.LogJSON {
 		s.printHints(a, &cfg)
+	}
+	if s.Env(consulLinesEnv) != "" {
+		printing, stop := context.WithCancel(ctx)
+		defer stop()
+		go printConsulLines(printing, s.Stdout, cfg.LogJSON, synced)
 	}
 	if !cfg.Server {
 		defer shrinkHeapAfterStartup().Stop()
@@ -195,6 +210,7 @@ func agentFlags(paths *pathList) []cli.Flag {
 		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
 		&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "read the *.json and *.hcl files of `DIR` in alphabetical order (repeatable)"},
 		&cli.GenericFlag{Name: "conf-dir", Value: paths, Usage: "the same as -config-dir", Hidden: true},
+		&cli.StringFlag{Name: devInsteadFlag, Hidden: true},
 	}
 	for _, f := range config.Flags {
 		flag, _ := settingFlag(f)

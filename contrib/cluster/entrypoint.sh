@@ -24,12 +24,25 @@ fi
 state=/var/lib/muster
 if [ ! -e $state/node-id ] && mounted /consul/data; then state=$volume; fi
 
+# has_volume succeeds if the user has mounted a place for state. Engines mount /var/lib/muster in any case, and name
+# their own volume by 64 hex digits.
+has_volume() {
+  if mounted /consul/data; then return 0; fi
+  mounted /var/lib/muster && ! grep -Eq '/[0-9a-f]{64}(/_data)? /var/lib/muster ' /proc/self/mountinfo
+}
+
+# may_be_test succeeds if nothing but its settings could tie this container to a real cluster. The agent judges those.
+may_be_test() {
+  if [ -e $state/node-id ] || [ -n "$MUSTER_INVITATION$MUSTER_INVITATION_FILE" ] || configured /etc/muster.d; then return 1; fi
+  # Without any settings, a client could never find its servers. So a volume alone means nothing, as in Consul's image.
+  if [ -z "$CONSUL_LOCAL_CONFIG" ] && ! configured /consul/config; then return 0; fi
+  ! has_volume
+}
+
 case ${1-} in consul | muster) shift ;; esac
 if [ $# -eq 0 ]; then
   set -- agent -client 0.0.0.0
-  if [ ! -e $state/node-id ] && [ -z "$CONSUL_LOCAL_CONFIG$MUSTER_INVITATION$MUSTER_INVITATION_FILE" ] && ! configured /etc/muster.d && ! configured /consul/config; then
-    set -- agent -dev -client 0.0.0.0
-  fi
+  if may_be_test; then set -- "$@" -dev-instead-of /usr/share/muster/state$state.json; fi
 fi
 case $1 in
 agent) shift ;;

@@ -81,6 +81,8 @@ type Options struct {
 	FormerAddr netip.Addr
 	// Cloned is why the agent before this one has left its node to another host, or nil. This agent then only reads.
 	Cloned error
+	// Synced is called once, when this agent has sent its registrations and finds its node in the catalog. It may be nil.
+	Synced func()
 	// EnrollAgain replaces a client's credentials if it was revoked for its absence, and reports whether it has. It needs
 	// LoadConfig. If it is nil, such an agent stays out.
 	EnrollAgain func(ctx context.Context, servers []string) (bool, error)

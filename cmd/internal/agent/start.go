@@ -80,6 +80,9 @@ func (a *Agent) Start() error {
 			a.sync.Run(ctx, a.syncer.Run)
 		}
 	})
+	if a.opts.Synced != nil {
+		a.background("first sync", a.reportFirstSync)
+	}
 	a.background("probe watch", a.registrar.Run)
 	if a.isMember() {
 		a.background("observer", a.observer.Run)
@@ -233,6 +236,24 @@ func (a *Agent) watchCurrent(ctx context.Context) {
 			return
 		}
 		_ = wait.Sleep(ctx, pause)
+	}
+}
+
+// reportFirstSync calls [Options.Synced] when that is due, unless ctx ends first.
+func (a *Agent) reportFirstSync(ctx context.Context) {
+	for ctx.Err() == nil {
+		inSync, syncChanged := a.syncState.Get()
+		snap := a.node.Snapshot()
+		if inSync && snap.NodeByID(a.node.ID) != nil {
+			a.opts.Synced()
+			return
+		}
+
+		select {
+		case <-ctx.Done():
+		case <-syncChanged:
+		case <-snap.NodeIndex(a.config().NodeName).Changed:
+		}
 	}
 }
 

@@ -38,6 +38,44 @@ await 60 'a health check without HTTP' healthy nowhere
 logged nowhere 'CONSUL_ALLOW_PRIVILEGED_PORTS has no effect' || fail "$(engine logs nowhere 2>&1)"
 end plain elsewhere nowhere
 
+step 'no command, with settings: a server for tests, which prints the lines that they wait for'
+mkdir -m 755 "$tmp/services"
+install -m 644 /dev/stdin "$tmp/services/web.hcl" <<<'service { name = "web" }'
+printed() { engine logs "$1" 2>/dev/null | has -F -- "$2"; }
+run by-file -e CONSUL_BIND_INTERFACE=eth0 -v "$tmp/services:/consul/config" muster
+run by-variable -e 'CONSUL_LOCAL_CONFIG={"log_json": true, "log_level": "warn",
+  "acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "root"}}}' muster
+run only-volume -v unused:/consul/data muster
+for name in by-file by-variable only-volume; do
+  await 60 "the last line of $name" printed $name 'agent: Synced node info'
+  printed $name '==> Consul agent running!' || fail "$name does not say that it runs"
+  logged $name 'nothing is saved' || fail "$name does not say that it saves nothing"
+done
+capture engine exec by-file muster query web.service.consul
+capture engine exec by-variable consul kv put -token root a 1
+! engine exec by-variable consul kv put a 2 2>/dev/null || fail 'the ACLs are not in force'
+engine logs by-variable 2>&1 | jq -e .msg >/dev/null || fail "the log is not JSON: $(engine logs by-variable 2>&1)"
+end by-file by-variable only-volume
+
+step 'no command, with a sign of a real cluster: a client'
+# stays_client ARGUMENT...: fails unless a container with these arguments of `run` is a client without servers.
+stays_client() {
+  run waiting "$@"
+  await 60 "the start with $*" printed waiting 'Consul agent running!'
+  logged waiting server=false || fail "a server with $*"
+  ! printed waiting 'Synced node info' || fail "a client without servers has synced, with $*"
+  end waiting
+  engine rm waiting >/dev/null
+}
+harmless=(-e 'CONSUL_LOCAL_CONFIG={"datacenter": "test"}')
+stays_client -e 'CONSUL_LOCAL_CONFIG={"retry_join": ["127.0.0.2"]}' muster
+stays_client -e 'CONSUL_LOCAL_CONFIG={"acl": {"enabled": true}}' -e CONSUL_BIND_INTERFACE=eth0 muster
+stays_client -v "$tmp/services:/etc/muster.d" muster
+stays_client "${harmless[@]}" -v unused:/consul/data muster
+stays_client "${harmless[@]}" -v client:/var/lib/muster muster
+stays_client -v client:/var/lib/muster muster # the last container has left its state
+stays_client "${harmless[@]}" muster agent
+
 step 'a stop during the enrolment starts no agent'
 printf '#!/bin/sh\n[ "$1" != enroll ] || kill 1\n' >"$tmp/stop-in-enrolment"
 chmod 755 "$tmp/stop-in-enrolment"
@@ -65,6 +103,9 @@ step 'a volume that the agent cannot write to'
 mkdir -m 755 "$tmp/root-owned"
 ! engine run --name refused -v "$tmp/root-owned:/consul/data" muster "${server[@]}" >/dev/null 2>&1 || fail 'the agent started'
 logged refused 'user 8600, who cannot write to /consul/data: run `chown -R 8600 /consul/data`' || fail "$(engine logs refused 2>&1)"
+run owner --user 0 -v "$tmp/root-owned:/consul/data" muster "${server[@]}"
+await 60 "a server as the volume's owner" engine exec owner muster kv put a 1
+end owner
 
 step "Consul's volume"
 mkdir -p "$tmp/consul"/{raft,serf,services}
