@@ -79,5 +79,16 @@ compose $file stop -t 10 client
 [ "$(compose $file ps -a --format json client | jq .ExitCode)" = 0 ] || fail 'the leave was interrupted'
 await 30 'the client has left' client_is left
 compose $file down -v
+
+step 'other ways to found a cluster'
+file=contrib/test/containers/founding.yaml
+compose $file up -d
+await 60 'bootstrap with bootstrap_expect 1' compose_exec single consul kv put color red
+await 60 'only one server has a number' compose_exec third consul kv put color green
+is 3 json '.Servers | map(select(.Voter)) | length' compose_exec first muster operator raft list-peers
+await 60 'the first -dev server' compose_exec dev1 consul kv put color blue
+is blue compose_exec dev2 consul kv get color
+is blue compose_exec dev3 consul kv get color
+compose $file down -v
 await_engines
 echo 'containers passed'
