@@ -82,11 +82,12 @@ if [ -n "$MUSTER_INVITATION$MUSTER_INVITATION_FILE" ]; then
 fi
 if configured $state/enrolment; then set -- -config-dir $state/enrolment "$@"; fi
 # data_dir comes from the first file, not from a flag, so that the user's files can override it.
+# service.json keeps a stopped agent a member. A -dev server must leave, because it never returns with the same ID.
 case " $* " in
 *' -dev '* | *' --dev '*) ;;
-*) set -- -config-file /usr/share/muster/state$state.json "$@" ;;
+*) set -- -config-file /usr/share/muster/service.json -config-file /usr/share/muster/state$state.json "$@" ;;
 esac
-set -- agent -config-file /usr/share/muster/service.json "$@"
+set -- agent "$@"
 
 # A user other than root gets the container's capability for ports below 1024 only through capsh. Root has it already.
 capsh='/usr/local/libexec/capsh --caps=cap_net_bind_service=eip --addamb=cap_net_bind_service'

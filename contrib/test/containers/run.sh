@@ -89,6 +89,8 @@ is 3 json '.Servers | map(select(.Voter)) | length' compose_exec first muster op
 await 60 'the first -dev server' compose_exec dev1 consul kv put color blue
 is blue compose_exec dev2 consul kv get color
 is blue compose_exec dev3 consul kv get color
+compose $file stop -t 10 dev3
+is 1 json length compose_exec dev1 muster members -status left
 compose $file down -v
 await_engines
 echo 'containers passed'
