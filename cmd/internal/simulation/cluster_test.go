@@ -168,6 +168,8 @@ var actions = map[string]map[string]action{
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it
 		"bad-check":   (*cluster).badCheck,    // all instances of the service Name get one, for Time
 		"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
+		"age":         (*cluster).age,         // At deletes more keys and fires more events than the state remembers
+		"churn":       (*cluster).churn,       // At deletes some keys and fires some events
 		"script":      (*cluster).script,      // operations on keys and sessions, at all agents
 		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends it, see unlock
 		"update":      (*cluster).update,      // At, Name, the address in Value; Off deletes it over HTTP

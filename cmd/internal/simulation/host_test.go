@@ -47,6 +47,8 @@ type host struct {
 
 	wrongSettings bool // set during the step lose-settings
 
+	foreignEvents []string // the IDs of events that the agent has left out
+
 	files  map[string]registration // by instance
 	saved  saved
 	backup *backup

@@ -167,6 +167,7 @@ func Draw(seed uint64) Plan {
 	d := &drawer{Rand: rand.New(rand.NewPCG(seed, 0))}
 	d.configure(seed)
 	d.permissions()
+	d.age()
 	d.prepare()
 	someUses, someFaults := d.subset(uses), d.subset(faults)
 	due := d.due()
@@ -185,6 +186,7 @@ func Draw(seed uint64) Plan {
 		d.add(Step{Do: "heal"})
 		d.some(1, operations)
 		d.add(Step{Do: "heal"})
+		d.churn()
 	}
 	d.add(one(d, Step{Do: "stop", At: "all"}, Step{Do: "power-cut", At: "all"}, Step{Do: "restore", At: d.server()}), Step{Do: "heal"})
 	return d.Plan
