@@ -203,6 +203,20 @@ func TestUnusedLockBlocksNobody(t *testing.T) {
 	}
 }
 
+func TestSpellingsOfAPrefixShareTheSemaphore(t *testing.T) {
+	t.Parallel()
+	l := newLocker(t)
+
+	for prefix, key := range map[string]string{"./a": "a/.lock", "b/./c": "b/c/.lock", "d//e": "d/e/.lock", ".": ".lock"} {
+		l.run(0, "kv put -flags 0xe0f69a2baa414de0 "+key+` {"Limit":2}`)
+		l.hold("lock -n 2 " + prefix)
+
+		if stdout, _ := l.run(0, "kv get "+key); strings.Count(stdout, "true") != 1 {
+			t.Errorf("under the lock of %s, %s is %s, want one holder", prefix, key, stdout)
+		}
+	}
+}
+
 func TestLockDelayBindsEveryNumberOfHolders(t *testing.T) {
 	t.Parallel()
 	l := newLocker(t)

@@ -48,7 +48,8 @@ func (l *lock) contender() string { return path.Join(l.prefix, l.session) }
 func (l *lock) read(ctx context.Context, index uint64) (pairs map[string]api.Pair, at uint64, err error) {
 	read := client.Read{Path: "/v1/kv/", Key: l.key()}
 	if l.limit > 1 {
-		read.Key, read.Query = l.prefix+"/", url.Values{"recurse": {""}}
+		read.Key, _ = path.Split(l.key()) // the keys of the prefix "./jobs" are below "jobs/"
+		read.Query = url.Values{"recurse": {""}}
 	}
 	return l.readPairs(ctx, read, index)
 }
