@@ -206,6 +206,8 @@ func (c *Client) AcquireKeyAt(ctx context.Context, key string, index, flags uint
 		return false, ErrKeyChanged
 	case strings.HasSuffix(refusal, "lock is already held"):
 		return false, nil
+	case strings.HasSuffix(refusal, "due to lock delay"): // from an agent of Consul
+		return false, nil
 	case strings.HasPrefix(refusal, "Permission denied"):
 		status = http.StatusForbidden // as for AcquireKey
 	}

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"io"
+	"net/http"
 	"testing"
 	"time"
 
@@ -40,5 +42,16 @@ func TestSession(t *testing.T) {
 	}
 	if _, err := c.Key(ctx, "a", Query{}); !IsNotFound(err) {
 		t.Errorf("the key outlived its session: %v", err)
+	}
+}
+
+func TestLockDelayOfConsulIsNoError(t *testing.T) {
+	c := clientTo(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusConflict)
+		_, _ = io.WriteString(w, `{"Errors": [{"OpIndex": 1, "What": "failed to lock key \"a\" due to lock delay"}]}`)
+	}, nil)
+
+	if acquired, err := c.AcquireKeyAt(t.Context(), "a", 0, 0, "mine"); acquired || err != nil {
+		t.Errorf("got %t and %v, want false without an error", acquired, err)
 	}
 }
