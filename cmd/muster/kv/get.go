@@ -54,8 +54,8 @@ func (s *commandSet) get(c *cli.Context) error {
 	}
 	pair, err := agent.Key(c.Context, key, console.Query(c))
 	if client.IsNotFound(err) {
-		// Scripts tell a missing key from an outage by either wording. The second is Consul's.
-		return fmt.Errorf("there is no key %q. No key exists at: %s", key, key)
+		// Scripts tell a missing key from an outage by either line. The second is Consul's.
+		return fmt.Errorf("there is no key %q\nError! No key exists at: %s", key, key)
 	}
 	if err != nil {
 		return err

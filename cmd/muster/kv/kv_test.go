@@ -196,7 +196,8 @@ func TestGetAsConsulDoes(t *testing.T) {
 	responses := map[string]string{"GET /v1/kv/b": "404 ", list: `200 [{"Key":"a","Value":"dg==","ModifyIndex":3}]`}
 
 	for _, e := range []consoletest.Example{
-		{Args: "kv get b", Responses: responses, Requests: "GET /v1/kv/b", Code: 1, Stderr: "No key exists at: b\n"},
+		{Args: "kv get b", Responses: responses, Requests: "GET /v1/kv/b", Code: 1,
+			Stderr: "Error: there is no key \"b\"\nError! No key exists at: b\n"},
 		{Args: "kv get -keys -recurse -detailed a", Responses: responses, Requests: list,
 			Stdout: "CreateIndex  0\nFlags        0\nKey          a\nLockIndex    0\nModifyIndex  3\nSession      -\n"},
 	} {
