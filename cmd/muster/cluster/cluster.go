@@ -55,9 +55,7 @@ func (s *commandSet) info(c *cli.Context) error {
 	return s.Show(c, self.Stats, func(w io.Writer) {
 		indent := "    "
 		if s.CalledAsConsul() {
-			// Scripts ignore the groups. `consul info | awk '/leader =/ {print $3}'` must print "true", and no address after
-			// it. So the figures are left out whose names Consul has in another group.
-			stats.Values(self.Stats).Delete(stats.RaftLeader, stats.FeedServer, stats.DifferingServer, stats.StoredServices)
+			deleteMisleading(self.Stats)
 			indent = "\t"
 		}
 
@@ -68,6 +66,18 @@ func (s *commandSet) info(c *cli.Context) error {
 			}
 		}
 	})
+}
+
+// deleteMisleading deletes the figures that a script for Consul would misread.
+func deleteMisleading(figures stats.Values) {
+	// Scripts ignore the groups. `consul info | awk '/leader =/ {print $3}'` must print "true", and no address after
+	// it. So the figures are left out whose names Consul has in another group.
+	figures.Delete(stats.RaftLeader, stats.FeedServer, stats.DifferingServer, stats.StoredServices)
+
+	// Backup scripts take "leader = false" for a follower, because Consul's clients do not print it.
+	if !figures.Flag(stats.IsServer) {
+		figures.Delete(stats.IsLeader)
+	}
 }
 
 func (s *commandSet) readyCommand() *cli.Command {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"muster/cmd/muster/console"
@@ -49,6 +50,27 @@ raft:
 `},
 	} {
 		e.Check(t, program)
+	}
+}
+
+func TestInfoTellsClientsFromFollowers(t *testing.T) {
+	for _, tc := range []struct {
+		name, server string
+		hasLeader    bool
+	}{
+		{"consul", "true", true},
+		{"consul", "false", false},
+		{"muster", "false", true},
+	} {
+		self := `200 {"Stats": {"consul": {"leader": "false", "server": "` + tc.server + `"}}}`
+		agent := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/self": self})
+
+		var out strings.Builder
+		args := []string{tc.name, "info", "-http-addr", agent.Addr}
+		code := program.Run(t.Context(), args, nil, &out, &out, func(string) string { return "" })
+		if code != 0 || strings.Contains(out.String(), "leader = false") != tc.hasLeader {
+			t.Errorf("%s info printed %q, want a line for leader: %t", tc.name, &out, tc.hasLeader)
+		}
 	}
 }
 
