@@ -34,7 +34,7 @@ RUN if [ -n "$PACKAGES" ] && command -v apk; then apk add --no-cache $PACKAGES; 
       mkdir -p /usr/local/libexec && cp "$capsh" /usr/local/libexec/capsh && setcap cap_net_bind_service=ep /usr/local/libexec/capsh; fi
 RUN adduser -S -D -H -u 8600 -G nogroup muster \
  && mkdir -p /etc/muster.d /var/lib/muster /consul/config /consul/data \
- && chown muster:nogroup /var/lib/muster /consul/config /consul/data && chmod 700 /var/lib/muster /consul/data \
+ && chown muster:nogroup /var/lib/muster /consul /consul/config /consul/data && chmod 700 /var/lib/muster /consul/data \
  && ln -s muster /usr/local/bin/consul \
  && for dir in /var/lib/muster /consul/data /consul/data/muster; do \
       file=/usr/share/muster/state$dir.json && mkdir -p "${file%/*}" && echo "{\"data_dir\": \"$dir\"}" >"$file" || exit; done

@@ -53,7 +53,9 @@ agent) shift ;;
   ;;
 esac
 
-# -data-dir=/consul/data means the same as the mount.
+# -data-dir=/consul/data means the same as the mount. Without a mount it means the image's own volume, as in Consul's
+# image. Compose hands that volume on when it replaces a container, and deletes all other files.
+if ! mounted /consul/data && ! mounted /consul && [ -z "$(ls -A /consul/data 2>/dev/null)" ]; then volume=/var/lib/muster; fi
 previous=''
 for argument; do
   shift

@@ -138,6 +138,17 @@ run again -v former:/var/lib/muster -v other:/consul/data muster "${server[@]}"
 is 2 engine exec again muster kv get a
 end again
 
+step "Consul's paths in -data-dir"
+run unmounted muster "${server[@]}" -data-dir=/consul/data
+run above -v above:/consul muster "${server[@]}" -data-dir=/consul/data
+run top muster "${server[@]}" -data-dir /consul
+for name in unmounted above top; do await 60 "the server $name" engine exec $name muster kv put a 3; done
+capture engine exec above test -e /consul/data/node-id
+end unmounted above top
+run replaced --volumes-from unmounted muster "${server[@]}" -data-dir=/consul/data
+is 3 engine exec replaced muster kv get a
+end replaced
+
 step 'a container on its former settings is unhealthy, and answers DNS'
 mkdir -m 755 "$tmp/settings"
 settings() { install -m 644 /dev/stdin "$tmp/settings/acl.hcl" <<<"$1"; }
