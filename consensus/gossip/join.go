@@ -132,17 +132,18 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 // maxSeekDelay is the longest pause between two attempts of SeekServers, unless the interval is longer.
 const maxSeekDelay = 30 * time.Second
 
-// SeekServers calls Join with the current result of addrs whenever no server is alive, until ctx ends or this agent leaves.
+// SeekServers calls Join with the current result of addrs whenever a server is missing, until ctx ends or this agent leaves.
 // The pause between two attempts grows from interval.
 //
-// The pool retries failed members only at their old addresses. A server that was rebuilt elsewhere knows no client, so only
-// a name or a cloud query leads to it.
+// The pool retries failed members only at their old addresses. A server that was rebuilt elsewhere knows nobody, so only
+// a name or a cloud query leads to it. The first server of a compose file has no retry_join of its own. If the others did
+// not look for it, it would found a second cluster with the next new servers.
 func (p *Pool) SeekServers(ctx context.Context, addrs func() []string, interval time.Duration) {
 	backoff := wait.Backoff{Min: interval, Max: max(interval, maxSeekDelay)}
 
 	for tries := 0; wait.Sleep(ctx, backoff.Delay(tries)) == nil && !p.leaving.Load(); {
 		changed := p.Changed() // before the read, so that no change is missed
-		if p.seesServer() {
+		if !p.missesServer() {
 			tries = 0
 			select {
 			case <-changed:
@@ -152,10 +153,23 @@ func (p *Pool) SeekServers(ctx context.Context, addrs func() []string, interval 
 		}
 
 		tries++
-		if _, err := p.Join(ctx, addrs()); err != nil && ctx.Err() == nil {
+		switch _, err := p.Join(ctx, addrs()); {
+		case err == nil, ctx.Err() != nil:
+		case p.cfg.Server: // the failure itself is in the log already
+			p.log.log(slog.LevelDebug, "a server has failed, and no address to join answers", "try", tries, "error", err)
+		default:
 			p.log.throttled("join", slog.LevelWarn, "no server is alive, and no address to join answers", "try", tries, "error", err)
 		}
 	}
+}
+
+// missesServer reports whether this agent must look for a server. Clients are many, so they leave that to a live server.
+func (p *Pool) missesServer() bool {
+	if !p.cfg.Server {
+		return !p.seesServer()
+	}
+
+	return slices.ContainsFunc(p.Servers(), func(m Member) bool { return m.Status == Failed })
 }
 
 // seesServer reports whether a server is known to be alive.

@@ -215,7 +215,7 @@ func (a *Agent) startGossip() error {
 			addresses := func() []string { return a.autojoin.Addresses(ctx, p.Join) }
 			if err := a.node.Join(ctx, p.pool, p.Pool, addresses, a.logs.Logger); err != nil {
 				a.fail(err)
-			} else if !cfg.Server {
+			} else if p.pool == a.node.LAN {
 				p.pool.SeekServers(ctx, addresses, p.RetryInterval)
 			}
 		})
