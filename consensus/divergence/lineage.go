@@ -134,7 +134,7 @@ func (w LineageWatch) Run(ctx context.Context) {
 		case time.Since(since) >= foreignDelay && end == nil:
 			err := fmt.Errorf("this server has the data of another cluster (history %.8s) than %s: `muster doctor` says what to do", snap.Lineage(), others)
 			end = w.Replica.WithdrawUntil(err)
-			w.Logger.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.ConflictRemedy)
+			w.Logger.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", leader.ConflictRemedy(w.Dev))
 		}
 		_ = wait.Sleep(ctx, watchInterval)
 		if others == "" {

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"muster/catalog"
+	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
@@ -19,6 +20,16 @@ const (
 )
 
 const devRemedy = "start it as a client, with -data-dir instead of -dev"
+
+// ConflictRemedy tells an operator how a server with another cluster's data can join. dev says that it runs with -dev.
+func ConflictRemedy(dev bool) string {
+	if !dev {
+		return consensus.ConflictRemedy
+	}
+
+	return "on each -dev server whose data you can do without: save what you need (muster kv export -stale), " +
+		"and restart it with -join and the address of a server that has a leader. Without -join, every start makes a new cluster"
+}
 
 // IsDev reports whether a member is a server that keeps everything in memory.
 func IsDev(m gossip.Member) bool { return m.Tags[TagDev] != "" }

@@ -332,8 +332,8 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 			return fmt.Errorf("remove server %s from raft: %w", id, err)
 		}
 	}
-	for _, name := range todo.foreign {
-		d.cfg.Logger.Error("server not added to raft: it has the data of another cluster", "server", name, "remedy", consensus.ConflictRemedy)
+	for _, m := range todo.foreign {
+		d.cfg.Logger.Error("server not added to raft: it has the data of another cluster", "server", m.Name, "remedy", ConflictRemedy(IsDev(m)))
 	}
 	for _, name := range todo.tooOld {
 		d.cfg.Logger.Warn("server not added to raft: its version of muster is too old for this cluster, upgrade it", "server", name)

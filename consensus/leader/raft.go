@@ -37,7 +37,7 @@ func (s *clusterState) planRaft(d *plan) {
 		case s.strayDev(m):
 			d.strayDev = append(d.strayDev, m.Name)
 		case s.foreign(m) && !slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return catalog.EqualFold(r.ID, m.ID) }):
-			d.foreign = append(d.foreign, m.Name)
+			d.foreign = append(d.foreign, *m)
 		default:
 			s.planServer(d, m, listed, byID)
 		}

@@ -66,7 +66,7 @@ type plan struct {
 	evict    []string           // members that must yield their name to another agent
 	remove   []string           // raft servers, by ID
 	put      []consensus.Server // raft servers to add, move or promote
-	foreign  []string           // servers that stay out of raft because they have another cluster's data, by name
+	foreign  []gossip.Member    // servers that stay out of raft because they have another cluster's data
 	tooOld   []string           // servers that stay out of raft because their catalog level is too low, by name
 	strayDev []string           // servers that stay out of raft because they run with -dev, by name
 	// firstSize is the min_quorum that the commands set for a cluster that had no size, or 0.

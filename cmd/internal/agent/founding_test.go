@@ -122,3 +122,22 @@ func TestServersFindRebuiltFirstServer(t *testing.T) {
 		rebuilt.want("GET", "/v1/kv/a?raw&stale", "", 200, "kept")
 	})
 }
+
+func TestRestartedFirstDevServerSaysHowToJoin(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := &testCluster{t: t, by: map[string]*testAgent{}}
+		first := c.startJoining(t, setup{name: "s1"})
+		second := c.startJoining(t, setup{name: "s2"}, "s1")
+		c.startJoining(t, setup{name: "s3"}, "s1")
+		c.awaitStable()
+		first.put("/v1/kv/a", "kept")
+
+		c.kill(first)
+		alone := c.startJoining(t, setup{name: "s1"})
+		alone.logged("this server withdraws", "restart it with -join")
+		alone.logged("server not added to raft", "restart it with -join")
+
+		c.kill(alone)
+		c.startJoining(t, setup{name: "s1"}, second.name).shows("/v1/kv/a?raw&stale", 200, "kept")
+	})
+}

@@ -73,9 +73,12 @@ func (f foundingFacts) evaluate() []Finding {
 		none+"enough servers have met (%s), but they have not agreed", shortList(f.empty))
 }
 
-// evaluateDevServers warns if -dev servers run beside servers with a data directory.
-func evaluateDevServers(members []api.AgentMember) []Finding {
-	var dev, durable []string
+// devRejoinRemedy explains how two clusters of -dev servers become one.
+const devRejoinRemedy = "keep a group that has a leader. On each other server, save what you need with `muster kv export -stale`, " +
+	"and restart it with -join and an address of that group. Without -join, every start of a -dev server makes a new cluster"
+
+// liveServersByKind returns the names of the running servers with -dev, and of those with a data directory.
+func liveServersByKind(members []api.AgentMember) (dev, durable []string) {
 	for _, m := range members {
 		switch {
 		case m.Tags["role"] != "consul", api.MemberStatus(m.Status) != api.MemberAlive:
@@ -86,6 +89,12 @@ func evaluateDevServers(members []api.AgentMember) []Finding {
 		}
 	}
 
+	return dev, durable
+}
+
+// evaluateDevServers warns if -dev servers run beside servers with a data directory.
+func evaluateDevServers(members []api.AgentMember) []Finding {
+	dev, durable := liveServersByKind(members)
 	if len(dev) == 0 || len(durable) == 0 {
 		return nil
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -38,7 +39,8 @@ func TestEvaluateFounding(t *testing.T) {
 		"s1 empty expect=2, s2 empty":                  none + "enough servers have met (s1, s2), but they have not agreed",
 		"s1 empty dev":                                 none + "the -dev servers wait until all their join addresses answer",
 		"s1 empty expect=2, s2 empty, s3 failed":       "FAIL there is no leader: the running servers are empty, and the data is at s3",
-		"s1 expect=3, s2 empty, s3 failed":             "FAIL there is no leader: writes fail",
+		"s1 expect=3, s2 empty, s3 failed":             "FAIL there is no leader: writes fail, and empty servers (s2) have no vote",
+		"s1 expect=3, s2 failed, s3 failed":            "FAIL there is no leader: writes fail",
 	} {
 		findingsCase{servers, quorumFacts{founding: foundingFactsOf(serverMembers(servers))}.evaluate(), want}.check(t)
 	}
@@ -50,5 +52,24 @@ func TestEvaluateDevServers(t *testing.T) {
 		"s1, s2 dev":                "warn servers with -dev (s2) never vote beside servers with a data directory (s1)",
 	} {
 		findingsCase{servers, evaluateDevServers(serverMembers(servers)), want}.check(t)
+	}
+}
+
+func TestRemedyForTwoClusters(t *testing.T) {
+	for servers, want := range map[string]string{
+		"s1 dev history=1.a, s2 dev history=2.b": "restart it with -join",
+		"s1 history=1.a, s2 history=2.b":         "move the directory raft",
+	} {
+		if got := fmt.Sprint(evaluateLineages(serverMembers(servers))); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want the advice %q", servers, got, want)
+		}
+	}
+}
+
+func TestReplacedServerIsNamedByAddress(t *testing.T) {
+	health := &api.AutopilotHealth{Servers: []api.AutopilotServerHealth{{Address: "10.0.0.1:8300", Voter: true}}}
+
+	if got := fmt.Sprint(quorumFacts{health: health}.evaluateServers()); !strings.Contains(got, "not healthy: 10.0.0.1:8300") {
+		t.Errorf("%s, want the address of the server that gossip has forgotten", got)
 	}
 }

@@ -66,6 +66,10 @@ func (f quorumFacts) evaluate() []Finding {
 		return fail("check the disk", "this server's disk does not answer, so the server has disconnected from the others")
 	case f.leader == "" && f.founding.waits():
 		return f.founding.evaluate()
+	case f.leader == "" && len(f.founding.empty) > 0:
+		return fail("make sure that a majority of the servers with data runs, and that all reach each other on port 8300. "+
+			`If most have lost their data, follow "When most servers are lost" in recovery.md`,
+			"there is no leader: writes fail, and empty servers (%s) have no vote", shortList(f.founding.empty))
 	case f.leader == "":
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "there is no leader: writes fail")
 	case f.healthErr != nil:
@@ -103,7 +107,7 @@ func (f quorumFacts) evaluateServers() []Finding {
 	for _, s := range f.health.Servers {
 		switch {
 		case !s.Healthy:
-			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", s.Name, cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
+			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", cmp.Or(s.Name, s.Address), cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
 		case !s.Voter:
 			joining = append(joining, s.Name)
 		}
@@ -163,8 +167,13 @@ func evaluateLineages(members []api.AgentMember) []Finding {
 	for _, g := range groups[1:] {
 		others = append(others, g.String())
 	}
-	return fail("choose the data to keep. Each server with other data "+rejoinRemedy,
-		"servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
+
+	remedy := "choose the data to keep. Each server with other data " + rejoinRemedy
+	if _, durable := liveServersByKind(members); len(durable) == 0 {
+		remedy = devRejoinRemedy
+	}
+
+	return fail(remedy, "servers hold different data: %v, but %s", groups[0], strings.Join(others, ", "))
 }
 
 // recentDifference is how long doctor warns after a copy was repaired.
