@@ -235,7 +235,8 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 		f.lag, f.hasLag = metricValue(values, "muster_gossip_strain", map[string]string{"pool": "lan"})
 	}
 	if at := c.self.Coord; at != nil {
-		f.udpAnswered, f.udpNeverAnswered = at.Error < initialCoordinateError, at.Error >= initialCoordinateError
+		f.udpAnswered = wasMeasured(at)
+		f.udpNeverAnswered = !f.udpAnswered
 	}
 	if f.udpAnswered { // An IPv4-only host cannot reach IPv6 addresses, and need not: other members relay its gossip, or have a second address.
 		f.dialled -= len(f.unreachable)
@@ -246,6 +247,12 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	}
 	f.uptime, _ = c.stats().Duration(stats.Uptime) // 0 if unknown, which suppresses the warning about UDP
 	return f.evaluate()
+}
+
+// wasMeasured reports whether an answered ping has changed a coordinate. Its error alone does not tell: on a busy
+// machine the times of pings vary so much that the error stays at its initial value, which is also its limit.
+func wasMeasured(at *catalog.Coordinate) bool {
+	return at.Error < initialCoordinateError || slices.ContainsFunc(at.Vec, func(part float64) bool { return part != 0 })
 }
 
 const (

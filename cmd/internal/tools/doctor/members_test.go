@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/stats"
 	"muster/consensus/gossip"
@@ -166,5 +167,20 @@ func TestUnreachableAddrs(t *testing.T) {
 	got := unreachableAddrs(t.Context(), []address{{"a", l.Addr().String()}, {"b", gone.Addr().String()}, {"c", l.Addr().String()}})
 	if len(got) != 1 || got[0].Error()[0] != 'b' || !isRefused(got[0]) {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestWasMeasured(t *testing.T) {
+	for name, tc := range map[string]struct {
+		at   catalog.Coordinate
+		want bool
+	}{
+		"no answer":    {catalog.Coordinate{Error: 1.5, Vec: []float64{0, 0}}, false},
+		"even times":   {catalog.Coordinate{Error: 0.2, Vec: []float64{0, 0.001}}, true},
+		"uneven times": {catalog.Coordinate{Error: 1.5, Vec: []float64{0, 0.001}}, true},
+	} {
+		if got := wasMeasured(&tc.at); got != tc.want {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
 	}
 }
