@@ -39,11 +39,15 @@ func (e extent) losesDataOf(other Meta, path string) bool {
 	if e.index < other.Index {
 		return true
 	}
-	return e.empty && !isKnownEmpty(path)
+	return e.empty && !isKnownEmpty(other, path)
 }
 
 // isKnownEmpty reports whether a file holds an empty snapshot. One that cannot be read may hold anything.
-func isKnownEmpty(path string) bool {
+func isKnownEmpty(m Meta, path string) bool {
+	if m.Counts.Keys > 0 {
+		return false
+	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return false

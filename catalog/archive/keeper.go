@@ -56,11 +56,13 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	return &Keeper{cfg}, nil
 }
 
-// Run writes snapshots until ctx ends. The first is due one interval after the newest existing file, so restarts
-// neither prevent snapshots nor add any. A snapshot stays due until this agent leads.
+// Run writes snapshots until ctx ends. One is due an interval after the newest existing file, so restarts and
+// elections neither prevent snapshots nor add any. A snapshot stays due until this agent leads.
 func (k *Keeper) Run(ctx context.Context) {
-	timer := time.NewTimer(k.firstDelay())
+	timer := time.NewTimer(k.untilDue())
 	defer timer.Stop()
+
+	followed := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -70,7 +72,13 @@ func (k *Keeper) Run(ctx context.Context) {
 
 		if !k.cfg.Leading() {
 			k.cfg.Failed(false)
+			followed = true
 			timer.Reset(leaderPoll)
+			continue
+		}
+		if followed { // the former leader may write to the same directory
+			followed = false
+			timer.Reset(k.untilDue())
 			continue
 		}
 
@@ -91,10 +99,10 @@ const retryAfter = 5 * time.Minute
 // leaderPoll is how often an agent with a due snapshot checks whether it leads.
 const leaderPoll = time.Second
 
-// firstDelay returns the time until the first snapshot.
-func (k *Keeper) firstDelay() time.Duration {
+// untilDue returns the time until the newest snapshot is an interval old, or 0 if there is none.
+func (k *Keeper) untilDue() time.Duration {
 	files, err := listPeriodic(k.cfg.Dir, 0)
-	if err != nil || len(files) == 0 { // the first attempt hits the same error and logs it
+	if err != nil { // the attempt hits the same error and logs it
 		return 0
 	}
 
@@ -104,7 +112,7 @@ func (k *Keeper) firstDelay() time.Duration {
 			return max(k.cfg.Interval-age, 0)
 		}
 	}
-	return k.cfg.Interval
+	return 0
 }
 
 // runOnce writes a snapshot if one is needed, and then deletes the surplus.
@@ -144,6 +152,9 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 }
 
 // newestWithMoreData returns the newest snapshot that has data which made lacks, or nil.
+//
+// It prefers any full snapshot to an empty one. An operator may need two attempts to rebuild a lost cluster, and the
+// empty snapshots of the first attempt are then the newest.
 func (k *Keeper) newestWithMoreData(made extent) (*periodicFile, error) {
 	files, err := listPeriodic(k.cfg.Dir, made.index)
 	if err != nil {
@@ -155,14 +166,20 @@ func (k *Keeper) newestWithMoreData(made extent) (*periodicFile, error) {
 	beyond := slices.DeleteFunc(slices.Clone(files), func(f periodicFile) bool { return f.index <= made.index })
 	files = slices.Concat(files[len(beyond):], beyond)
 
+	var newestEmpty *periodicFile
 	for _, f := range slices.Backward(files) {
 		path := filepath.Join(k.cfg.Dir, f.name())
 		old, err := metaOf(path)
-		if err == nil && made.losesDataOf(old, path) {
+		if err != nil || !made.losesDataOf(old, path) {
+			continue
+		}
+
+		if !isKnownEmpty(old, path) {
 			return &f, nil
 		}
+		newestEmpty = cmp.Or(newestEmpty, &f)
 	}
-	return nil, nil
+	return newestEmpty, nil
 }
 
 // verify checks an existing snapshot before it is reused for the current state. It renames a damaged one.

@@ -214,8 +214,9 @@ func TestKeeperWithAClockSetBack(t *testing.T) {
 			}
 		}
 		k.stop()
+		k.elected = time.Now()
 		k.run()
-		k.expect("within an interval", time.Hour, "muster-5-20310101T000000Z.snap", "muster-6-20000101T010000Z.snap")
+		k.expect("at once", 0, "muster-5-20310101T000000Z.snap", "muster-6-20000101T000000Z.snap")
 	})
 }
 
@@ -376,5 +377,40 @@ func TestKeeperOfAnEmptiedCluster(t *testing.T) {
 		}
 		k.expect("the full one stays", 0,
 			"muster-6-20000101T010000Z.snap", "muster-1003-20000101T040000Z.snap", "muster-1004-20000101T050000Z.snap")
+	})
+}
+
+func TestTheLastFullSnapshotOutlastsTwoRebuilds(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		k.state.Advance(100)
+		k.expect("the full one", time.Hour, "muster-100-20000101T010000Z.snap")
+
+		for range 2 {
+			k.stop()
+			k.state = state.New()
+			k.run()
+			for range 3 {
+				k.state.Advance(k.state.Applied() + 1)
+				time.Sleep(time.Hour)
+				synctest.Wait()
+			}
+		}
+
+		if _, err := os.Stat(filepath.Join(k.dir, "muster-100-20000101T010000Z.snap")); err != nil {
+			k.Errorf("the full one is gone: %v", err)
+		}
+	})
+}
+
+func TestANewLeaderKeepsTheScheduleOfASharedDirectory(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		const byFormerLeader = "muster-5-20000101T003000Z.snap"
+		time.Sleep(30 * time.Minute)
+		if err := os.WriteFile(filepath.Join(k.dir, byFormerLeader), nil, 0o600); err != nil {
+			k.Fatal(err)
+		}
+
+		k.expect("the election adds none", 59*time.Minute, byFormerLeader)
+		k.expect("in its time", time.Minute, byFormerLeader, "muster-6-20000101T013000Z.snap")
 	})
 }
