@@ -51,7 +51,13 @@ func Open(cfg Config) *Inbox {
 }
 
 // Has reports whether an event of the state is for this agent.
-func (in *Inbox) Has(e *catalog.Event) bool { return in.decideOnce(e, in.cfg.State.Snapshot()) }
+//
+// A restore ends all earlier events. Consul's watchers remember only the last event that they have handled. If the backup
+// lacks that one, they run the whole list again.
+func (in *Inbox) Has(e *catalog.Event) bool {
+	rows := in.cfg.State.Snapshot()
+	return e.Index > rows.RestoredIndex() && in.decideOnce(e, rows)
+}
 
 func (in *Inbox) decideOnce(e *catalog.Event, rows *state.Snapshot) bool {
 	in.mu.Lock()
@@ -70,10 +76,6 @@ func (in *Inbox) decideOnce(e *catalog.Event, rows *state.Snapshot) bool {
 // The rows are newer than the event if both came in a snapshot. An instance that has changed since then proves nothing.
 // To miss an event does less harm than to run one that was meant for another host.
 func wasFor(node string, e *catalog.Event, rows *state.Snapshot) bool {
-	if e.Index < rows.RestoredIndex() { // a backup has brought it back
-		return false
-	}
-
 	unchanged := slices.DeleteFunc(rows.InstancesOn(node), func(i *catalog.Instance) bool {
 		return i.ModifyIndex > e.Index
 	})

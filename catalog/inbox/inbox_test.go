@@ -113,7 +113,7 @@ func TestWhoGetsAnEvent(t *testing.T) {
 		{"nor with a damaged file", []step{commit(standby, stop, forAll, primary), damage, start}, "deploy"},
 		{"not a host that joins later", []step{commit(stop, primary), start}, ""},
 		{"not a host that gets the name later", []step{commit(forDB2), save, rename, start}, ""},
-		{"a restore leaves a known event", []step{commit(forAll), backUp, restore}, "deploy"},
+		{"a restore ends a known event", []step{commit(forAll), backUp, restore}, ""},
 		{"a restore brings no event back", []step{commit(forAll), backUp, flood, save, restore}, ""},
 		{"an event after a restore", []step{backUp, restore, commit(forAll), start}, "deploy"},
 	} {

@@ -15,7 +15,7 @@ import (
 
 // Inbox knows which events are for this agent.
 type Inbox interface {
-	// Has gives the same answer for an event each time. It does no I/O.
+	// Has gives the same answer for an event each time, until a restore. It does no I/O.
 	Has(*catalog.Event) bool
 }
 
