@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"log/slog"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -276,6 +277,27 @@ const ownWriteTimeout = 2 * time.Second
 // id means the node and its checks. Programs often query right after they register.
 func (r *Registrar) awaitService(id string) {
 	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ServiceSynced(snap, id) })
+}
+
+// AwaitChangesSince waits like a registration, for the instances that differ from an earlier result of [Store.Instances].
+// An instance that ACLs have always refused thus delays no reload.
+func (r *Registrar) AwaitChangesSince(before []*catalog.Instance) {
+	changed := map[string]bool{}
+	for _, i := range r.store.Instances() {
+		changed[i.ID] = true
+	}
+	for _, i := range before {
+		changed[i.ID] = !reflect.DeepEqual(i, r.store.Instance(i.ID))
+	}
+
+	r.awaitCatalog(func(snap *state.Snapshot) bool {
+		for id, differs := range changed {
+			if differs && !r.store.ServiceSynced(snap, id) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 func (r *Registrar) awaitCheck(id string) {

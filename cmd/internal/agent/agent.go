@@ -122,6 +122,7 @@ type Agent struct {
 	addresses   *address.Watcher    // nil: the agent does not move
 	clones      *cluster.CloneWatch // nil on servers and enrolled hosts
 	current     chan struct{}       // closed when the catalog has caught up with the cluster
+	settled     chan struct{}       // see [startingReadiness]
 
 	// This node's services and checks.
 	journal   *restartstate.Journal // saves the state of checks for the next start
@@ -187,7 +188,10 @@ type zoneServer interface{ Reload(resolve.Config) error }
 // opened.
 func New(cfg config.Config, opts Options) (*Agent, error) {
 	opts.Network = sockets.OrSystem(opts.Network)
-	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{}), moves: make(chan Move, 1)}
+	a := &Agent{
+		opts: opts, started: time.Now(), moves: make(chan Move, 1),
+		done: make(chan struct{}), current: make(chan struct{}), settled: make(chan struct{}),
+	}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {
 		_ = a.closers.closeAll() // the build error is the one that matters

@@ -30,6 +30,8 @@ func (a *Agent) Reload() (string, error) {
 	if a.opts.LoadConfig == nil || old.Origin == nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
 	}
+
+	instances := a.store.Instances()
 	var changed string
 	next, err := a.opts.LoadConfig(old.Origin.Files.Afresh().RefusingEmptiedSettings(old.Origin.Files))
 	if err == nil {
@@ -39,6 +41,10 @@ func (a *Agent) Reload() (string, error) {
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
+
+	// The caller's next step may be an event for a new service, and the catalog decides who gets that.
+	a.registrar.AwaitChangesSince(instances)
+
 	lines := []string{terminal.OneLine(changed)}
 	for _, w := range a.reloadWarnings(old, &next) {
 		lines = append(lines, "Warning: "+terminal.OneLine(w))

@@ -98,6 +98,7 @@ func (a *Agent) Start() error {
 	}
 	a.background("https certificate", a.awaitHTTPSCertificate)
 	a.background("config files", a.cfgFiles.Run)
+	a.background("readiness", a.settle)
 	a.http.Start()
 	a.listeners.Look()
 	a.background("listeners", a.listeners.Run)

@@ -102,6 +102,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	if a.dns != nil {
 		deps.Readiness = dnsbackend.Readiness{Node: a.node, DNS: a.dns.Handler}
 	}
+	deps.Readiness = startingReadiness{deps.Readiness, a.settled}
 	if a.enforcer != nil {
 		deps.ACL = apibackend.ACL(a.enforcer, a.node, a.store, a.metrics.ACL)
 	}
