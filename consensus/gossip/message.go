@@ -209,6 +209,8 @@ type pingRequest struct {
 	Stream bool // reply by TCP
 	// Target is the address that a witness tries. Without it, as up to level 5, the witness tries the one that it knows.
 	Target netip.AddrPort
+	// NodeID is the ID that the member must have, or "" for any. Up to level 7, a member ignores it.
+	NodeID string
 }
 
 func (m pingRequest) encode() []byte {
@@ -219,8 +221,11 @@ func (m pingRequest) encode() []byte {
 	e.string(m.Name)
 	e.number(boolToNumber(m.Direct))
 	e.number(boolToNumber(m.Stream))
-	if m.Target.IsValid() {
+	if m.Target.IsValid() || m.NodeID != "" {
 		e.address(m.Target)
+	}
+	if m.NodeID != "" {
+		e.string(m.NodeID)
 	}
 	return e
 }
@@ -232,6 +237,9 @@ func decodePingRequest(d *decoder) (pingRequest, error) {
 	}
 	if len(d.rest) > 0 {
 		m.Target = d.address()
+	}
+	if len(d.rest) > 0 {
+		m.NodeID = d.string(maxName)
 	}
 	return m, d.err
 }

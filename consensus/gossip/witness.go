@@ -51,10 +51,15 @@ func (p *Pool) Reach(ctx context.Context, name string) bool {
 	return known && p.pinger.reach(ctx, m)
 }
 
-func (g *pinger) reach(ctx context.Context, m Member) bool {
+func (g *pinger) reach(ctx context.Context, m Member) bool { return g.reachWithID(ctx, m, "") }
+
+// reachWithID is like reach, but an agent with the member's name and another node ID does not count.
+func (g *pinger) reachWithID(ctx context.Context, m Member, nodeID string) bool {
 	q, result, done := g.newRequest(m.Name)
 	defer done()
 	q.Direct = true
+	q.NodeID = nodeID
+
 	tick := time.NewTicker(pingInterval)
 	defer tick.Stop()
 	for sent := 0; ; sent++ {
@@ -127,7 +132,7 @@ func (p *Pool) HasOriginalAt(ctx context.Context, name string, ip netip.Addr) bo
 
 	original := p.selfAt(at)
 	original.Name = name
-	return p.pinger.reach(ctx, original)
+	return p.pinger.reachWithID(ctx, original, p.cfg.ID)
 }
 
 // AskWitness asks one member to reach another, and waits for its report until ctx ends. With overTCP, the request and
@@ -219,7 +224,9 @@ func (g *pinger) serve(q pingRequest) {
 	}
 	if q.Name == g.cfg.Name {
 		g.noteExamined(time.Now())
-		reply(q.From != g.cfg.Name || q.At != g.addr) // see HasTwinAt
+		fromSelf := q.From == g.cfg.Name && q.At == g.addr // see HasTwinAt
+		forOther := q.NodeID != "" && q.NodeID != g.cfg.ID
+		reply(!fromSelf && !forOther)
 	} else if m, _, known := g.members.find(q.Name); known && !q.Direct {
 		if q.Target.IsValid() {
 			m.Addr, m.Port = q.Target.Addr(), q.Target.Port()

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"log/slog"
 
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/config"
@@ -16,7 +17,7 @@ func (a *Agent) buildCloneWatch(cfg *config.Config) {
 
 	if a.opts.Cloned != nil {
 		a.copied = true
-		a.node.Refusal.Set(a.opts.Cloned, a.logs.Logger)
+		a.node.Refusal.Set(a.opts.Cloned, slog.New(slog.DiscardHandler)) // its predecessor has logged it
 	}
 }
 
@@ -47,7 +48,10 @@ func (a *Agent) checkOwner(ctx context.Context) error {
 }
 
 // restartAsClone asks for a successor that only reads. Gossip cannot stop by itself, and a leave would remove the original.
-func (a *Agent) restartAsClone(why error) { a.requestMove(Move{Config: *a.config(), Cloned: why}) }
+func (a *Agent) restartAsClone(why error) {
+	a.node.Refusal.Set(why, a.logs.Logger)
+	a.requestMove(Move{Config: *a.config(), Cloned: why})
+}
 
 // replaceOriginal restarts a clone as a member once its original has ended.
 func (a *Agent) replaceOriginal(ctx context.Context) {

@@ -59,7 +59,12 @@ func TestACloneWaitsForItsOriginalToEnd(t *testing.T) {
 				server := c.by["s1"]
 				before := server.node.Snapshot().Node("c1")
 
-				clone := copied.start(t).successor()
+				clone := copied.start(t)
+				if status := clone.status("GET", "/v1/health/ready", ""); status != 503 {
+					t.Errorf("the clone's first answer on its readiness is %d, want 503", status)
+				}
+
+				clone = clone.successor()
 				time.Sleep(30 * time.Second)
 				clone.shows("/v1/health/ready", 503, remedy)
 				clone.resolves("the clone answers", "web.service.consul", original.addr())
@@ -123,4 +128,37 @@ func TestARenamedOrMovedClientIsNoClone(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAHostWhoseSuccessorHasItsNameAndAddressIsNoClone(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c, original, retired := startOriginal(t, "c1-old")
+		c.kill(original)
+		c.awaitDead("c1")
+
+		successor := original.setup
+		successor.dataDir = t.TempDir()
+		c.start(successor)
+
+		a := c.start(retired)
+		time.Sleep(5 * time.Second)
+		if len(a.Moves()) > 0 {
+			t.Error("the agent takes itself for a clone")
+		}
+	})
+}
+
+func TestACloneThatCannotJoinSaysWhy(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c, original, copied := startOriginal(t, "c2")
+		copied.dataDir = t.TempDir()
+		copied.files = map[string]string{"id.hcl": `node_id = "` + original.node.ID + `"`}
+
+		clone := copied.start(t)
+		clone.shows("/v1/health/ready", 503, "another one runs with its name or node id")
+
+		c.kill(original)
+		time.Sleep(time.Minute)
+		clone.shows("/v1/health/ready", 200, "")
+	})
 }

@@ -51,6 +51,8 @@ func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 		return skip("the agent's DNS is off, or has no address yet")
 	case strings.HasSuffix(at, ":0"):
 		return skip("the agent's DNS has no fixed port")
+	case c.stats().Text(stats.HostRefusal) != "":
+		return skip("the agent is out of the cluster, so it has no name to look up")
 	}
 	name := fmt.Sprintf("%s.node.%s.%s", c.settings.NodeName, c.settings.Datacenter, c.settings.DNSDomain)
 

@@ -140,3 +140,14 @@ func TestEvaluateRecursorFile(t *testing.T) {
 		t.Errorf("a file that names only muster: %v", got)
 	}
 }
+
+func TestNobodyWaitsForTheNameOfAClone(t *testing.T) {
+	info := stats.Values{}
+	info.SetText(stats.HostRefusal, "one host is a clone")
+	c := &agentInfo{self: &api.AgentSelf{Stats: info}, settings: settings{DNSAddrs: []string{"udp://127.0.0.1:1"}}}
+
+	found := checkResolver(t.Context(), c)
+	if len(found) != 1 || !strings.Contains(found[0].Text, "out of the cluster") {
+		t.Errorf("got %+v, want the check to be skipped", found)
+	}
+}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/pkg/wait"
+	"muster/consensus/gossip"
 )
 
 const (
@@ -139,4 +141,18 @@ func (w *CloneWatch) cloneError(owner place) error {
 
 	return fmt.Errorf("the agent %s at %s runs with the same node id, so one host is a clone, and this one registers nothing. "+
 		"To run both, %s, and restart this agent. If this host replaces the other, stop that one", owner.name, owner.addr, remedy)
+}
+
+// takenError returns an error while a client finds no server, because gossip refuses its name or ID. A clone ends up there
+// if its saved catalog lacks the original, as after a leave.
+func (n *Node) takenError() error {
+	if n.Config().Server || n.IsServed() || !errors.Is(n.LAN.JoinError(), gossip.ErrNameTaken) {
+		return nil
+	}
+	if met, _ := n.LAN.Met(); met { // the refusal is out of date
+		return nil
+	}
+
+	return errors.New("this agent cannot join, because another one runs with its name or node id. " +
+		"A clone needs its own of both: run `muster doctor` here")
 }

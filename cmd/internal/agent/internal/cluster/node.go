@@ -103,7 +103,7 @@ func (n *Node) NotReady() error {
 	if n.Withdrawal() != nil {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
-	return errors.Join(n.certError(), n.gossipError())
+	return errors.Join(n.certError(), n.gossipError(), n.takenError())
 }
 
 // RequireAddress returns an error while this agent waits for its address, and so contacts no other.
