@@ -200,8 +200,11 @@ func (m *Monitor) setMembers(ctx context.Context, work *sync.WaitGroup, members 
 				n.nextExam = time.Time{}
 			}
 		} else {
+			snap := m.cfg.Cluster.Snapshot()
 			n = &node{
-				evidence: Evidence{Was: Verdict{State: recordedState(m.cfg.Cluster.Snapshot(), member)}, LeaseEnd: time.Now()},
+				evidence: Evidence{
+					Was: Verdict{State: recordedState(snap, member)}, Unlisted: snap.Node(member.Name) == nil, LeaseEnd: time.Now(),
+				},
 				holders:  [2]Holder{HolderOf(member.Name, member.Addr.String()), holderWithoutAddress(member.Name)},
 				nextExam: examsFrom, reconnects: wait.Backoff{Min: step, Max: 10 * time.Second},
 			}

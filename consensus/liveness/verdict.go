@@ -42,6 +42,8 @@ const (
 type Evidence struct {
 	Was    Verdict
 	Server bool
+	// Unlisted is set if the catalog had no node for the member when this leader first saw it.
+	Unlisted bool
 	// LeaseEnd is when its last lease ended. It is zero while the node holds one.
 	LeaseEnd time.Time
 	// Reached is when the examiner or a witness last reached its agent.
@@ -59,6 +61,12 @@ func (e *Evidence) silentSince() time.Time { return wait.Later(e.LeaseEnd, e.Rea
 
 func (e *Evidence) heard(now time.Time) bool {
 	return e.LeaseEnd.IsZero() || now.Before(e.Reached.Add(leaseTime))
+}
+
+// isGone reports whether a member's silence is no news: it has failed, or it has no node and this leader has never heard it.
+// When many hosts die together, an operator may remove their nodes before gossip has found them all dead.
+func (e *Evidence) isGone() bool {
+	return e.Was.State == Failed || (e.Unlisted && e.Was.State == Unknown)
 }
 
 // Limits are the waits before a node fails.
@@ -127,7 +135,7 @@ func (p Pause) next(nodes []Evidence, limit time.Duration, now time.Time) Pause 
 	clients, silent, examined := 0, 0, false
 	for i := range nodes {
 		e := &nodes[i]
-		if e.Server || e.Was.State == Failed {
+		if e.Server || e.isGone() {
 			continue
 		}
 		if clients++; !e.heard(now) {

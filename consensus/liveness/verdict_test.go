@@ -99,3 +99,14 @@ func TestNoPauseBeforeAnExamination(t *testing.T) {
 		t.Errorf("pause %+v", pause)
 	}
 }
+
+func TestMembersWithoutANodePauseNothingUntilTheyAreHeard(t *testing.T) {
+	for state, want := range map[State]bool{Unknown: false, Alive: true} {
+		member := Evidence{Was: was(state), Unlisted: true, LeaseEnd: epoch, Finding: Unreachable}
+
+		_, pause := Decide(slices.Repeat([]Evidence{member}, 8), Pause{}, limits, epoch)
+		if got := pause.holds(epoch); got != want {
+			t.Errorf("silent members in the state %d pause verdicts: %t, want %t", state, got, want)
+		}
+	}
+}
