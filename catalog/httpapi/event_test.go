@@ -343,3 +343,20 @@ func TestEventStreamBadInput(t *testing.T) {
 		t.Errorf("HEAD: %d", r.status)
 	}
 }
+
+func TestNoAgentListsEventsForAnother(t *testing.T) {
+	f := newFixture(t, func(_ *Config, d *Deps) { d.ToServer = http.HandlerFunc(echoRequest) })
+	f.put("/v1/event/fire/deploy", "")
+
+	if r := f.do("GET", "/v1/event/list", "", hopHeader+": 1"); r.status != 500 {
+		t.Errorf("a forwarded read gets %d %s, want 500", r.status, r.body)
+	}
+
+	f.consensus.fail(errBehind)
+	if r := f.do("GET", "/v1/event/list", ""); r.status != 500 {
+		t.Errorf("an agent that is behind answers %d %s, want 500", r.status, r.body)
+	}
+	if r := f.do("GET", "/v1/event/list?index=1&wait=1ms", ""); !strings.Contains(r.body, "deploy") {
+		t.Errorf("its watcher gets %d %s, want the agent's own list", r.status, r.body)
+	}
+}

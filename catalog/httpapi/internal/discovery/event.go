@@ -1,7 +1,9 @@
 package discovery
 
 import (
+	"errors"
 	"math/rand/v2"
+	"net/http"
 	"regexp"
 	"strings"
 
@@ -66,7 +68,25 @@ func (h *handlers) fireEvent(r *endpoint.Request) (endpoint.Response, error) {
 func isInternal(name string) bool { return strings.HasPrefix(name, "_") }
 
 // listEvents lists the events that are for this agent.
+//
+// An agent whose state is behind passes other reads to a server. That server would list its own events, and this host's
+// watches would run them. So the read fails instead, and the watches try again.
 func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
+	if r.Forwarded() { // by an older release
+		return endpoint.Response{}, errEventsBehind
+	}
+
+	res, err := h.readEvents(r)
+	if errors.Is(err, catalog.ErrBehind) {
+		return res, errEventsBehind
+	}
+	return res, err
+}
+
+var errEventsBehind = endpoint.Errorf(http.StatusInternalServerError,
+	"the agent cannot list its events until it has caught up with the servers; try again")
+
+func (h *handlers) readEvents(r *endpoint.Request) (endpoint.Response, error) {
 	wanted, err := eventFilter(r)
 	if err != nil {
 		return endpoint.Response{}, err
@@ -74,6 +94,12 @@ func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
 	opts, err := r.ReadOptions()
 	if err != nil {
 		return endpoint.Response{}, err
+	}
+
+	// A watcher needs no leader, because it is woken when the state catches up. An error would do harm: Consul's watchers
+	// then forget their place, and run the whole list again.
+	if opts.Index() > 0 && opts.Mode == catalog.Default {
+		r.Query.Set("stale", "")
 	}
 
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
