@@ -346,7 +346,7 @@ func TestEventStreamBadInput(t *testing.T) {
 
 func TestNoAgentListsEventsForAnother(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) { d.ToServer = http.HandlerFunc(echoRequest) })
-	f.put("/v1/event/fire/deploy", "")
+	f.do("PUT", "/v1/event/fire/deploy", "")
 
 	if r := f.do("GET", "/v1/event/list", "", hopHeader+": 1"); r.status != 500 {
 		t.Errorf("a forwarded read gets %d %s, want 500", r.status, r.body)
