@@ -31,7 +31,10 @@ func TestLongSimulationWithPreviousRelease(t *testing.T) {
 // startPrevious starts an agent with the timing of level 3. That release gossips every 5 s. After a change it sends
 // pings every 50 ms, until the broadcast has been sent often enough.
 func startPrevious(t *testing.T, cfg Config) *Pool {
-	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
+	cfg.Timing = Timing{
+		ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2,
+		GossipInterval: 5 * time.Second, RetransmitMult: 10,
+	}
 	p := newPool(t, cfg)
 	p.self.Announces = false
 	p.push = nil // turns the pool's own immediate pings off
@@ -39,7 +42,7 @@ func startPrevious(t *testing.T, cfg Config) *Pool {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
 			changed = p.Changed()
 			size := p.members.countPeers()
-			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
+			for range 2 + cfg.Timing.RetransmitMult*int(math.Ceil(math.Log10(float64(size+2))))/3 {
 				targets := p.members.sample(3, nil)
 				for _, m := range targets {
 					p.launch(func() { p.ping(m) })
