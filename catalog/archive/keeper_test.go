@@ -106,6 +106,19 @@ func inBubble(t *testing.T, test func(k *keeperFixture)) {
 
 func (k *keeperFixture) change() { apply(k, k.state, &command.SetKey{Key: []byte("key")}) }
 
+// rebuild restarts the keeper with another state, and lets some hours pass. The index rises by one in each.
+func (k *keeperFixture) rebuild(with *state.State, hours int) {
+	k.stop()
+	k.state = with
+	k.run()
+
+	for range hours {
+		k.state.Advance(k.state.Applied() + 1)
+		time.Sleep(time.Hour)
+		synctest.Wait()
+	}
+}
+
 func TestKeeperKeepsTheNewest(t *testing.T) {
 	inBubble(t, func(k *keeperFixture) {
 		foreign := []string{"muster-1-19990101T000000Z.snap.bak", "my.snap", "muster-007-19990101T000000Z.snap", "muster-1-19991301T000000Z.snap"}
@@ -142,14 +155,7 @@ func TestKeeperOfAnEmptyCluster(t *testing.T) {
 		k.expect("the first", time.Hour, "muster-7-20000101T010000Z.snap")
 		k.change()
 		k.expect("the second", time.Hour, "muster-7-20000101T010000Z.snap", "muster-8-20000101T020000Z.snap")
-		k.stop()
-		k.state = state.New()
-		k.run()
-		for range 3 {
-			k.state.Advance(k.state.Applied() + 1)
-			time.Sleep(time.Hour)
-			synctest.Wait()
-		}
+		k.rebuild(state.New(), 3)
 		k.expect("the new cluster's", 0, "muster-8-20000101T020000Z.snap", "muster-2-20000101T040000Z.snap", "muster-3-20000101T050000Z.snap")
 		if !strings.Contains(k.log.String(), "has less data than an older one") {
 			k.Errorf("nothing is said of it:\n%s", &k.log)
@@ -330,14 +336,9 @@ func TestAnEmptyClusterKeepsTheLastSnapshotOfALostOne(t *testing.T) {
 		k.change()
 		k.expect("the last", time.Hour, "muster-6-20000101T010000Z.snap", "muster-101-20000101T020000Z.snap")
 
-		k.stop()
-		k.state = state.New()
-		k.run()
-		for _, index := range []uint64{10, 11, 12} {
-			k.state.Advance(index)
-			time.Sleep(time.Hour)
-			synctest.Wait()
-		}
+		rebuilt := state.New()
+		rebuilt.Advance(9)
+		k.rebuild(rebuilt, 3)
 		k.expect("the new cluster has passed the index of the first", 0,
 			"muster-101-20000101T020000Z.snap", "muster-11-20000101T040000Z.snap", "muster-12-20000101T050000Z.snap")
 	})
@@ -367,14 +368,7 @@ func TestKeeperOfAnEmptiedCluster(t *testing.T) {
 	inBubble(t, func(k *keeperFixture) {
 		k.expect("the full one", time.Hour, "muster-6-20000101T010000Z.snap")
 
-		k.stop()
-		k.state = withService(k, "consul")
-		k.run()
-		for range 4 {
-			k.state.Advance(k.state.Applied() + 1)
-			time.Sleep(time.Hour)
-			synctest.Wait()
-		}
+		k.rebuild(withService(k, "consul"), 4)
 		k.expect("the full one stays", 0,
 			"muster-6-20000101T010000Z.snap", "muster-1003-20000101T040000Z.snap", "muster-1004-20000101T050000Z.snap")
 	})
@@ -386,14 +380,7 @@ func TestTheLastFullSnapshotOutlastsTwoRebuilds(t *testing.T) {
 		k.expect("the full one", time.Hour, "muster-100-20000101T010000Z.snap")
 
 		for range 2 {
-			k.stop()
-			k.state = state.New()
-			k.run()
-			for range 3 {
-				k.state.Advance(k.state.Applied() + 1)
-				time.Sleep(time.Hour)
-				synctest.Wait()
-			}
+			k.rebuild(state.New(), 3)
 		}
 
 		if _, err := os.Stat(filepath.Join(k.dir, "muster-100-20000101T010000Z.snap")); err != nil {

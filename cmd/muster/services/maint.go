@@ -123,7 +123,8 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 			if check.CheckID == catalog.NodeMaintenance {
 				fmt.Fprintf(w, "Node:\n  Name:   %s\n  Reason: %s\n", check.Node, check.Notes)
 			} else {
-				fmt.Fprintf(w, "Service:\n  ID:     %s\n  Reason: %s\n", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix), check.Notes)
+				id := strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix)
+				fmt.Fprintf(w, "Service:\n  ID:     %s\n  Reason: %s\n", id, check.Notes)
 			}
 		}
 	})

@@ -107,7 +107,8 @@ func (f quorumFacts) evaluateServers() []Finding {
 	for _, s := range f.health.Servers {
 		switch {
 		case !s.Healthy:
-			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", cmp.Or(s.Name, s.Address), cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))))
+			problem := cmp.Or(s.Problem, s.SerfStatus+lastHeard(s.LastContact))
+			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", cmp.Or(s.Name, s.Address), problem))
 		case !s.Voter:
 			joining = append(joining, s.Name)
 		}
