@@ -150,7 +150,7 @@ func TestConsulNamesHaveSourcesAndAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, exported := readFile(t, "../contrib/docs/metrics.md"), map[string]bool{}
+	page, exported := readFile(t, "../contrib/docs/reference/metrics.md"), map[string]bool{}
 	for _, f := range families {
 		exported[f.GetName()] = true
 		if name := f.GetName(); strings.HasPrefix(name, "consul_") && !strings.Contains(page, "`"+name+"`") {

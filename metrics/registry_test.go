@@ -49,7 +49,7 @@ func row(f *dto.MetricFamily) string {
 	return fmt.Sprintf("| `%s` | %s | %s | %s |", f.GetName(), strings.ToLower(f.GetType().String()), strings.Join(labels, "; "), f.GetHelp())
 }
 
-// TestEverySeriesIsDocumented keeps the table in contrib/docs/metrics.md equal to the registry.
+// TestEverySeriesIsDocumented keeps the table in contrib/docs/reference/metrics.md equal to the registry.
 func TestEverySeriesIsDocumented(t *testing.T) {
 	families, err := withUnused().gathererWith(oneOfEach).Gather()
 	if err != nil {
@@ -61,7 +61,7 @@ func TestEverySeriesIsDocumented(t *testing.T) {
 			want = append(want, row(f))
 		}
 	}
-	const page = "../contrib/docs/metrics.md"
+	const page = "../contrib/docs/reference/metrics.md"
 	var got []string
 	for line := range strings.Lines(readFile(t, page)) {
 		if strings.HasPrefix(line, "| `muster_") {
@@ -209,7 +209,7 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 }
 
 func TestEveryAlertHasATestAndARunbookSection(t *testing.T) {
-	tests, runbook := readFile(t, "../contrib/prometheus/alerts_test.yml"), readFile(t, "../contrib/docs/runbook.md")
+	tests, runbook := readFile(t, "../contrib/prometheus/alerts_test.yml"), readFile(t, "../contrib/docs/fix/runbook.md")
 	tests += readFile(t, "../contrib/prometheus/days_test.yml")
 	rules := strings.Split(readFile(t, "../contrib/prometheus/alerts.yml"), "- alert: ")[1:]
 	if len(rules) < 10 {

@@ -16,5 +16,5 @@
 //	ui                     the web UI and the manual
 //
 // To add a route, declare it with its placement and permission in a handler package. The tests then require a row for
-// it in matrix_test.go, bad_routes_test.go, placement_test.go (unless it is local) and contrib/docs/http.md.
+// it in matrix_test.go, bad_routes_test.go, placement_test.go (unless it is local) and contrib/docs/reference/http.md.
 package httpapi

@@ -320,9 +320,9 @@ func TestStatusTable(t *testing.T) {
 	}
 }
 
-// The table in contrib/docs/http.md lists exactly the routes that exist.
+// The table in contrib/docs/reference/http.md lists exactly the routes that exist.
 func TestRoutesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../contrib/docs/http.md")
+	page, err := os.ReadFile("../../contrib/docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -347,9 +347,9 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 }
 
-// contrib/docs/http.md mentions every query parameter that the source reads.
+// contrib/docs/reference/http.md mentions every query parameter that the source reads.
 func TestParametersAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../contrib/docs/http.md")
+	page, err := os.ReadFile("../../contrib/docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}

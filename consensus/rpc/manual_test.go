@@ -15,7 +15,7 @@ import (
 // manualRoutes returns the routes in the table of security.md, each with the content of its column "needs".
 func manualRoutes(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../contrib/docs/security.md")
+	page, err := os.ReadFile("../../contrib/docs/reference/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the table "What programs see" of contrib/docs/figures.md. It needs root, and takes about two minutes.
+# Prints the table "What programs see" of contrib/docs/reference/figures.md. It needs root, and takes about two minutes.
 # Usage: contrib/bench/programs.sh [MUSTER-BINARY]
 #
 # It runs in its own network and mount namespaces. Each program and setting has a service of ten instances in the client's

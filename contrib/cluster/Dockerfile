@@ -1,5 +1,5 @@
 # A replacement for Consul's image: commands, variables (CONSUL_LOCAL_CONFIG, CONSUL_BIND_INTERFACE, CONSUL_CLIENT_INTERFACE)
-# and mounts (/consul/config, /consul/data) work the same. See contrib/docs/containers.md.
+# and mounts (/consul/config, /consul/data) work the same. See contrib/docs/integrate/containers.md.
 #
 #   docker build -f contrib/cluster/Dockerfile -t muster .      # from the top of the tree
 #   docker run --rm -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8500:8500 muster   # a server that keeps everything in memory

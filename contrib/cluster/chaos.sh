@@ -11,7 +11,7 @@
 #                instead, neither of which makes it leave.
 #   -deaths      a client with a service is killed, and restarts once no agent returns the service.
 #   -outages     all servers are killed at once, and restart after -pause.
-#   -operations  an operator makes the changes of contrib/docs/topology.md, which takes over a minute: two more servers, renamed
+#   -operations  an operator makes the changes of contrib/docs/run/servers.md, which takes over a minute: two more servers, renamed
 #                servers, one refused and several accepted leaves, a replaced server, gossip encryption, TLS, a reload with
 #                keys that need a restart, and a rolling restart. Every second round turns encryption and TLS off again.
 #

@@ -5,5 +5,5 @@ import "embed"
 
 // Pages are the files of the manual, in Markdown, and their diagrams.
 //
-//go:embed *.md diagrams/*.svg
+//go:embed *.md */*.md diagrams/*.svg
 var Pages embed.FS

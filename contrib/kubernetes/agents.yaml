@@ -1,5 +1,5 @@
 # Two client agents. They answer DNS for the pods of this cluster, and one of them copies its Services into muster.
-# Apply rbac.yaml and create the Secret "muster" first, as contrib/docs/kubernetes.md shows. Edit the lines marked EDIT.
+# Apply rbac.yaml and create the Secret "muster" first, as contrib/docs/integrate/kubernetes.md shows. Edit the lines marked EDIT.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: muster, namespace: muster}

@@ -1,5 +1,5 @@
 # What the source needs in Kubernetes. It only reads, and reads neither pods nor secrets.
-# The manual is contrib/docs/kubernetes.md.
+# The manual is contrib/docs/integrate/kubernetes.md.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -20,10 +20,10 @@ cd "$2"
 sha256sum --quiet -c SHA256SUMS || fail "the files in $2 do not match their checksums"
 [ -e "muster_${version}_linux_amd64.tar.gz" ] || fail "the files in $2 are not those of $tag"
 
-notes="- [Install]($manual/install.md) the deb, the rpm or an archive.
+notes="- [Install]($manual/run/install.md) the deb, the rpm or an archive.
 - Check your download with \`sha256sum --ignore-missing -c SHA256SUMS\`.
 - The image for amd64 and arm64 is \`$image\`.
-- Before you upgrade a cluster, read [the steps and the notes]($manual/upgrades.md)."
+- Before you upgrade a cluster, read [the steps and the notes]($manual/run/upgrades.md)."
 
 # releases FILTER: applies a filter of jq to each published release.
 releases() { gh api --paginate "repos/$GITHUB_REPOSITORY/releases" --jq ".[] | select(.draft | not) | $1"; }

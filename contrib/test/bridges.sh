@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the recipe "Lookups in containers" of containers.md with a real Docker and a real Podman, on an enrolled host with
+# Runs the recipe "Lookups in containers" of integrate/containers.md with a real Docker and a real Podman, on an enrolled host with
 # ACLs. Containers must find services and other names, also after reboots. The network must get no DNS, and containers no HTTP.
 # Behind a firewall, the recipe must take no name from a container.
 # Usage: contrib/test/bridges.sh [MUSTER-BINARY]. Needs root. ENGINES selects docker or podman.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows both routes of contrib/docs/migration.md and every way back against a real Consul with ACLs. A client checks
+# Follows both routes of contrib/docs/integrate/migration.md and every way back against a real Consul with ACLs. A client checks
 # DNS answers all the while, programs write keys on both sides, and each command of the move runs twice.
 # Usage: contrib/test/consul.sh [MUSTER-BINARY]
 #

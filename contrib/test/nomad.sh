@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a real Nomad with workload identities against three servers from `muster init`, as contrib/docs/logins.md describes.
+# Runs a real Nomad with workload identities against three servers from `muster init`, as contrib/docs/integrate/logins.md describes.
 # Two jobs cannot touch each other's service or keys, and the second starts after the leader has died.
 # Everything runs in a network namespace, where it reaches nothing else. Needs root.
 # Usage: contrib/test/nomad.sh [MUSTER-BINARY]
@@ -82,9 +82,9 @@ for host in s2 s3; do add_host $host "$servers"; done
 add_host c1 "$clients"
 
 step 'nomad setup consul'
-example acls.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
+example run/access.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
 {
-  example logins.md consul.hcl | sed "s/TOKEN/$(admin acl token create -policy-name nomad -format json | jq -r .SecretID)/"
+  example integrate/logins.md consul.hcl | sed "s/TOKEN/$(admin acl token create -policy-name nomad -format json | jq -r .SecretID)/"
   cat <<CONF
 disable_update_check = true
 log_level = "info"

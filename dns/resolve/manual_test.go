@@ -37,7 +37,7 @@ var placeholders = strings.NewReplacer(
 // manualNames returns the names in the table of dns.md, each with the content of its column "types".
 func manualNames(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../contrib/docs/dns.md")
+	page, err := os.ReadFile("../../contrib/docs/reference/dns.md")
 	if err != nil {
 		t.Fatal(err)
 	}

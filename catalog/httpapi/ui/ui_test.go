@@ -61,7 +61,7 @@ func TestPageKeepsItsPolicy(t *testing.T) {
 			t.Errorf("the page asks for %s: %d", ref[1], w.Code)
 		}
 	}
-	documented, err := os.ReadFile("../../../contrib/docs/http.md")
+	documented, err := os.ReadFile("../../../contrib/docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -133,7 +133,7 @@ func TestClientsAnswerWhatServersDo(t *testing.T) {
 		server.want("PUT", "/v1/kv/key", "v", 200, "true")
 		fill := strings.NewReplacer("{key}", "key", "{node}", "s1", "{service}", "consul", "{name}", "consul", "{state}", "any", "{gateway}", "gw", "{file}", "",
 			"{id}", "none")
-		page, err := os.ReadFile("../../../contrib/docs/http.md")
+		page, err := os.ReadFile("../../../contrib/docs/reference/http.md")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -73,7 +73,7 @@ func TestRecordsAndTheHostsName(t *testing.T) {
 
 // The example configurations in the DNS pages of the manual are valid.
 func TestDNSPageExamples(t *testing.T) {
-	for _, name := range []string{"dns.md", "zones.md"} {
+	for _, name := range []string{"reference/dns.md", "integrate/zones.md"} {
 		page, err := os.ReadFile("../../../contrib/docs/" + name)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-const docPage = "../../../contrib/docs/configuration.md"
+const docPage = "../../../contrib/docs/reference/configuration.md"
 
 // docRow is a table row of the manual: its cells by column heading.
 type docRow map[string]string

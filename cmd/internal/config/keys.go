@@ -17,7 +17,7 @@ import (
 )
 
 // fileKeys is the schema of a config file. Each key is a tagged field of [Config] and has a row in
-// contrib/docs/configuration.md. An entry in [Flags] gives it a flag.
+// contrib/docs/reference/configuration.md. An entry in [Flags] gives it a flag.
 //
 // The tag "key" is the name in files; see [decode.Decode]. "least" is the minimum of a number or duration. reload:"no"
 // marks keys that need a restart; see [KeepFixed]. "as" is the name to report for those instead of the key.

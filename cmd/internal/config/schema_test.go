@@ -167,7 +167,7 @@ func makeSchema(t *testing.T) []byte {
 	m.foreign(root)
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["title"] = "configuration of a muster agent"
-	root["description"] = "Keys as contrib/docs/configuration.md lists them. The agent reads comments and trailing commas too, and keys without regard to case and underscores."
+	root["description"] = "Keys as contrib/docs/reference/configuration.md lists them. The agent reads comments and trailing commas too, and keys without regard to case and underscores."
 	root["$defs"] = m.defs
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)

@@ -21,7 +21,7 @@ import (
 	"muster/consensus/certs"
 )
 
-// The steps here follow enrolment.md. Hosts run the real commands init and enroll.
+// The steps here follow run/hosts.md. Hosts run the real commands init and enroll.
 
 // enrolledLifetime is that of certificates. Agents renew after a quarter of it, so most runs see several renewals.
 const enrolledLifetime = 4 * time.Minute

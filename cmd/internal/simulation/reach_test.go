@@ -87,7 +87,7 @@ func reportReach(t *testing.T, total reach.Counts, name string) {
 	for _, c := range command.All() {
 		total.Add(commandGroup, reflect.TypeOf(c).Elem().Name(), 0)
 	}
-	kinds := firstName.FindAllStringSubmatch(namesTable.FindString(filesOf(t, "contrib/docs/dns.md")[0]), -1)
+	kinds := firstName.FindAllStringSubmatch(namesTable.FindString(filesOf(t, "contrib/docs/reference/dns.md")[0]), -1)
 	if kinds == nil {
 		t.Error("dns.md has no table of names")
 	}

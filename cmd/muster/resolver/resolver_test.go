@@ -286,9 +286,9 @@ func TestResolverOfSignedZones(t *testing.T) {
 	}
 }
 
-// TestResolverPage replays the examples for an image in contrib/docs/resolver.md.
+// TestResolverPage replays the examples for an image in contrib/docs/use/resolver.md.
 func TestResolverPage(t *testing.T) {
-	page, err := os.ReadFile("../../../contrib/docs/resolver.md")
+	page, err := os.ReadFile("../../../contrib/docs/use/resolver.md")
 	if err != nil {
 		t.Fatal(err)
 	}

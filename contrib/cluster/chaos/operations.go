@@ -14,7 +14,7 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// operator changes a running cluster as contrib/docs/topology.md says.
+// operator changes a running cluster as contrib/docs/run/servers.md says.
 type operator struct {
 	c        *cluster
 	monitors monitors

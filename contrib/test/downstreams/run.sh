@@ -48,9 +48,9 @@ pick_port() { # VARIABLE: sets it to a free port
 . "$repo/contrib/test/downstreams/resolvers.sh"
 . "$repo/contrib/test/downstreams/setup.sh"
 
-who=resolver.md
+who=use/resolver.md
 for file in unbound/consul.conf bind/consul.conf bind/options.conf dnsmasq/consul.conf systemd-resolved/consul.conf; do
-  expect "shows contrib/$file" '' grep -vFx -f contrib/docs/resolver.md <(grep -Ev '^(#|//)' "contrib/$file")
+  expect "shows contrib/$file" '' grep -vFx -f contrib/docs/use/resolver.md <(grep -Ev '^(#|//)' "contrib/$file")
 done
 
 pick_port upstream_port

@@ -21,9 +21,9 @@ import (
 const repoRoot = "../../.."
 
 var pages = []string{
-	"contrib/docs/tours.md",
-	"contrib/docs/terms.md",
-	"contrib/docs/bounds.md",
+	"contrib/development/tours.md",
+	"contrib/development/terms.md",
+	"contrib/development/bounds.md",
 	"catalog/local/DESIGN.md",
 	"consensus/DESIGN.md",
 	"consensus/leader/DESIGN.md",

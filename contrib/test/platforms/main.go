@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// platforms are the supported targets besides linux/amd64. contrib/docs/install.md lists them.
+// platforms are the supported targets besides linux/amd64. contrib/docs/run/install.md lists them.
 var platforms = []string{"linux/arm64", "darwin/arm64", "freebsd/amd64", "windows/amd64"}
 
 // selections returns the arguments of "go list" for each build that must work on a system.

@@ -25,7 +25,7 @@ check 'the revision' "Revision $(git rev-parse HEAD | cut -c1-12)" "$("$native" 
 check 'a licence' 'MPL-2.0' "$(awk '$2 == "github.com/hashicorp/raft" && NF == 3 {print $1}' "$tmp/first/dependencies.txt")"
 check 'names that GitHub would change' '' "$(find "$tmp/first" -type f -name '*[!-._a-zA-Z0-9]*')"
 
-step 'an install from a git URL, as install.md says'
+step 'an install from a git URL, as run/install.md says'
 git init -q --bare -b other "$tmp/origin.git"
 git -C "$tmp/origin.git" fetch -q --no-tags --depth 1 "$repo" HEAD
 git -C "$tmp/origin.git" -c user.name=test -c user.email=test@example.com tag -a "v$version" -m "muster $version" FETCH_HEAD

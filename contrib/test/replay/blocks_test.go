@@ -6,7 +6,7 @@
 // An HTML comment before a block says how to replay it:
 //
 //	<!-- replay: dev -->                        with an agent -dev that has the example services
-//	<!-- replay: cluster -->                    with server1, server2, server3 and web1, set up as topology.md says
+//	<!-- replay: cluster -->                    with server1, server2, server3 and web1, set up as run/servers.md says
 //	<!-- replay: shell -->                      without an agent
 //	<!-- replay: cluster anew -->               with a new cluster
 //	<!-- replay: no, why not -->                not at all
@@ -115,14 +115,28 @@ func parseCommands(lines []string) (list []command, err error) {
 	return list, nil
 }
 
-// pages returns the paths of the README and all pages of the manual.
+// manualDir holds the pages that agents serve and packages install.
+const manualDir = repoRoot + "/contrib/docs/"
+
+// manualPages returns the paths of all pages of the manual.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	return slices.Concat(glob(t, manualDir+"*.md"), glob(t, manualDir+"*/*.md"))
+}
+
+// pages returns the paths of the README, the manual and the developers' pages.
 func pages(t *testing.T) []string {
 	t.Helper()
-	list, err := filepath.Glob(filepath.Join(repoRoot, "contrib/docs/*.md"))
-	if err != nil || len(list) < 8 {
-		t.Fatalf("pages: %v, %v", list, err)
+	return slices.Concat(glob(t, repoRoot+"/README.md"), manualPages(t), glob(t, repoRoot+"/contrib/development/*.md"))
+}
+
+func glob(t *testing.T, pattern string) []string {
+	t.Helper()
+	list, err := filepath.Glob(pattern)
+	if err != nil || len(list) == 0 {
+		t.Fatalf("no file matches %s: %v", pattern, err)
 	}
-	return slices.Insert(list, 0, filepath.Join(repoRoot, "README.md"))
+	return list
 }
 
 func read(t *testing.T, page string) []block {

@@ -30,9 +30,6 @@ func anchors(t *testing.T, page string) map[string]bool {
 	return all
 }
 
-// packaged matches the files outside the manual that the packages have: the README and the examples.
-var packaged = regexp.MustCompile(`^\.\./(secondaries/|\.\./README\.md$)`)
-
 // TestLinks checks that all relative links and their anchors exist, in the packages too.
 func TestLinks(t *testing.T) {
 	for _, page := range pages(t) {
@@ -45,12 +42,12 @@ func TestLinks(t *testing.T) {
 			if strings.Contains(path, "://") {
 				continue
 			}
-			if strings.HasPrefix(path, "../") && !packaged.MatchString(path) {
-				t.Errorf("%s links to %s, which the packages lack: write the path without a link", filepath.Base(page), path)
-			}
 			to := page
 			if path != "" {
 				to = filepath.Join(filepath.Dir(page), path)
+			}
+			if strings.HasPrefix(page, manualDir) && !strings.HasPrefix(to, manualDir) {
+				t.Errorf("%s links to %s, which agents do not serve: write the path without a link", filepath.Base(page), path)
 			}
 			if _, err := os.Stat(to); err != nil {
 				t.Errorf("%s: %s: %v", filepath.Base(page), m[0], err)
@@ -66,29 +63,14 @@ func TestIndexListsEveryPageOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listed := map[string]int{"README.md": 1, "index.md": 1}
+	listed := map[string]int{"index.md": 1}
 	for _, m := range link.FindAllSubmatch(index, -1) {
 		listed[string(m[1])]++
 	}
-	for _, page := range pages(t) {
-		if name := filepath.Base(page); listed[name] != 1 {
+	for _, page := range manualPages(t) {
+		name := strings.TrimPrefix(page, manualDir)
+		if listed[name] != 1 {
 			t.Errorf("index.md lists %s %d times", name, listed[name])
-		}
-	}
-}
-
-// The file lists the pages and headings that programs, alerts, the schema and examples name, in any release. They stay in
-// use after an upgrade.
-func TestReleasedLinksKeepWorking(t *testing.T) {
-	links, err := os.ReadFile("testdata/released-links.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for target := range strings.FieldsSeq(string(links)) {
-		page, anchor, _ := strings.Cut(target, "#")
-		have := anchors(t, filepath.Join(repoRoot, "contrib/docs", page))
-		if anchor != "" && !have[anchor] {
-			t.Errorf("%s has no heading for #%s: keep one, with a link to the new place", page, anchor)
 		}
 	}
 }

@@ -62,8 +62,8 @@ on server1 sh -c 'curl -fsS -o /dev/null -X PUT -d @- -H "Authorization: Bearer 
   http://127.0.0.1:8500/v1/catalog/register' <<<'{"Node": "elsewhere", "Address": "192.0.2.80", "Service": {"Service": "db"}}'
 
 # Each host has one of the ways to port 53.
-on server1 bash -e -c "$(block_with "$repo/contrib/docs/install.md" sh port53.json)"
-on web1 bash -e -c "$(block_with "$repo/contrib/docs/install.md" sh muster-dns.socket)" 2>/dev/null
+on server1 bash -e -c "$(block_with "$repo/contrib/docs/run/install.md" sh port53.json)"
+on web1 bash -e -c "$(block_with "$repo/contrib/docs/run/install.md" sh muster-dns.socket)" 2>/dev/null
 
 for host in server1 web1; do
   on $host systemctl -q disable --now systemd-resolved

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh
-# The steps of contrib/docs/start.md and prometheus.md, on four booted hosts. run.sh sources it.
+# The steps of contrib/docs/start.md and use/monitoring.md, on four booted hosts. run.sh sources it.
 
 hosts=(server1 server2 server3 web1)
 declare -A debian_of=([server1]=12 [server2]=12 [server3]=13 [web1]=13)
@@ -13,15 +13,15 @@ from_page() {
     !installed { next }
     /^```/ { if (kind == "```sh" && index(block, text)) printf "%s", block; kind = $0; block = ""; next }
     { block = block $0 "\n" }
-    index($0, prompt) == 1 && index($0, text) { print substr($0, length(prompt) + 1) }' "$repo"/contrib/docs/{start,prometheus}.md)
+    index($0, prompt) == 1 && index($0, text) { print substr($0, length(prompt) + 1) }' "$repo"/contrib/docs/{start,use/monitoring}.md)
   [ -n "$commands" ] || fail "the pages have no command with $2"
   podman exec -w /root "$1" bash -e -o pipefail -c "$commands"
 }
 
-# add_job TEXT: gives Prometheus the job of prometheus.md that contains TEXT.
+# add_job TEXT: gives Prometheus the job of use/monitoring.md that contains TEXT.
 add_job() {
   local job
-  job=$(block_with "$repo/contrib/docs/prometheus.md" yaml "$1")
+  job=$(block_with "$repo/contrib/docs/use/monitoring.md" yaml "$1")
   on server1 tee -a /etc/prometheus/prometheus.yml <<<"$job" >/dev/null
   on server1 systemctl restart prometheus
 }
@@ -97,11 +97,11 @@ on server1 sed -i '/job_name: muster/,/targets:/d' /etc/prometheus/prometheus.ym
 add_job 'sd?service=muster'
 await_match 60 'four agents are scraped' '*=> 4 @*' on server1 promtool query instant http://127.0.0.1:9090 'sum(up{job="muster", instance!~"127.*"})'
 
-step 'a client is uninstalled as install.md says'
+step 'a client is uninstalled as run/install.md says'
 on web1 muster resolver apply >/dev/null
 on web1 tee /etc/apt/apt.conf.d/yes <<<'APT::Get::Assume-Yes "true";' >/dev/null
 for text in 'resolver undo' 'apt remove'; do
-  commands=$(block_with "$repo/contrib/docs/install.md" sh "$text")
+  commands=$(block_with "$repo/contrib/docs/run/install.md" sh "$text")
   podman exec web1 bash -e -c "$commands" >>"$tmp/uninstall.log" 2>&1 || fail "$commands"
 done
 is 'server1 server2 server3' members alive on server1 muster

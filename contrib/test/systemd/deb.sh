@@ -97,7 +97,7 @@ cp -P /etc/resolv.conf "$tmp/resolv.conf"
 for way in port53.json muster-dns.socket; do
   install_new >/dev/null
   configure "$(service 80)"
-  from_manual install.md $way
+  from_manual run/install.md $way
   rm /etc/resolv.conf
   echo 'nameserver 127.0.0.1' >/etc/resolv.conf
 
@@ -114,7 +114,7 @@ step 'install, then port 53 while the agent runs'
 install_new >/dev/null
 configure "$(service 80)"
 systemctl enable --now muster 2>/dev/null
-from_manual install.md muster-dns.socket
+from_manual run/install.md muster-dns.socket
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer on port 53'
 
 step 'reload, also without HTTP'

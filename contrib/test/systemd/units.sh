@@ -100,7 +100,7 @@ test_way() {
   done
 }
 
-step 'port 53 as install.md recommends'
+step 'port 53 as run/install.md recommends'
 dpkg -i /packages/new/*.deb >/dev/null
 configure "$(service 80)"
 mkdir -p "${drop_in%/*}" /etc/systemd/system.conf.d
@@ -108,14 +108,14 @@ mkdir -p "${drop_in%/*}" /etc/systemd/system.conf.d
 printf '[Manager]\nDefaultStartLimitIntervalSec=1h\n' >/etc/systemd/system.conf.d/limit.conf
 systemctl daemon-reload
 systemctl -q enable --now muster
-from_manual install.md port53.json
+from_manual run/install.md port53.json
 is 192.0.2.80 query_web
 
 test_way '"dns": 53' refused
 
 step 'the change to the socket unit'
 rm /etc/muster.d/port53.json
-from_manual install.md muster-dns.socket
+from_manual run/install.md muster-dns.socket
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after the change'
 is active systemctl is-active muster-dns.socket
 is 192.0.2.80 dig_at 127.0.0.1 web.service.consul
@@ -156,7 +156,7 @@ comes_back
 
 step 'the change back to "dns": 53'
 systemctl -q disable muster-dns.socket
-from_manual install.md port53.json
+from_manual run/install.md port53.json
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after the change'
 is inactive systemctl is-active muster-dns.socket
 echo 'units passed'

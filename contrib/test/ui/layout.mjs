@@ -92,7 +92,7 @@ export const steps = {
 export const manualSteps = {
   async "the manual fits a phone, and links into it find their heading"({ view, agent }) {
     await view.setViewportSize({ width: 360, height: 740 });
-    for (const name of ["cluster.md", "configuration.md", "dns.md", "runbook.md"]) {
+    for (const name of ["reference/cluster.md", "reference/configuration.md", "reference/dns.md", "fix/runbook.md"]) {
       await view.goto(`${agent.base}/ui/docs/${name}`);
       const cut = await view.evaluate(() => [...document.querySelectorAll("html, table")].filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.innerText.slice(0, 60)));
       assert.deepEqual(cut, [], name);

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Kind is the first name of a row in the table of names in dns.md.
+// Kind is the first name of a row in the table of names in reference/dns.md.
 type Kind string
 
 // The kinds of names.

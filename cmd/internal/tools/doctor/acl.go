@@ -67,7 +67,7 @@ func evaluateRefusals(info stats.Values) []Finding {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration. "+
-			"An enrolled host's own token writes only the services of its invitation: see enrolment.md#let-a-host-register-more-services",
+			"An enrolled host's own token writes only the services of its invitation: see run/hosts.md#let-a-host-register-more-services",
 			"ACLs refuse the registration of %s: %s", shortList(byReason[reason]), reason)...)
 	}
 	return out

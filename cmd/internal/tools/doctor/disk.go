@@ -227,7 +227,7 @@ func evaluateFiles(dir string, damaged []string, err error) []Finding {
 	case err != nil:
 		return warn("run doctor as root, or as the agent's user", "not known: %v", err)
 	case len(damaged) > 0:
-		return warn("check the disk. The agent's log says what each file held (`damaged file is not used`), and files.md how to restore it. Then delete the files",
+		return warn("check the disk. The agent's log says what each file held (`damaged file is not used`), and reference/files.md how to restore it. Then delete the files",
 			"the agent found %s in %s, and runs without: %s", terminal.Count(len(damaged), "damaged file"), dir, shortList(damaged))
 	}
 	return ok("the agent found no damaged file in %s", dir)

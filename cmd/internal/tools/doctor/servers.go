@@ -68,7 +68,7 @@ func (f quorumFacts) evaluate() []Finding {
 		return f.founding.evaluate()
 	case f.leader == "" && len(f.founding.empty) > 0:
 		return fail("make sure that a majority of the servers with data runs, and that all reach each other on port 8300. "+
-			`If most have lost their data, follow "When most servers are lost" in recovery.md`,
+			`If most have lost their data, follow "When most servers are lost" in fix/recovery.md`,
 			"there is no leader: writes fail, and empty servers (%s) have no vote", shortList(f.founding.empty))
 	case f.leader == "":
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "there is no leader: writes fail")
