@@ -219,6 +219,12 @@ func writeManCommand(w io.Writer, c *cli.Command, parent string) {
 	if c.Description != "" {
 		fmt.Fprintf(w, ".PP\n%s\n", escapeRoff(c.Description))
 	}
+
+	lines := examplesOf(strings.TrimPrefix(name, "muster "))
+	if len(lines) > 0 {
+		fmt.Fprintf(w, ".PP\n.EX\n%s\n.EE\n", escapeRoff(strings.Join(lines, "\n")))
+	}
+
 	for _, f := range c.VisibleFlags() {
 		doc, ok := f.(cli.DocGenerationFlag)
 		if !ok || f.Names()[0] == "help" {

@@ -70,5 +70,6 @@ func commands(c *console.Console) []*cli.Command {
 		cluster.Commands(c), enroll.Commands(c, commitTime()), run.Commands(c), services.Commands(c),
 	)
 	slices.SortFunc(all, func(a, b *cli.Command) int { return strings.Compare(a.Name, b.Name) })
+	layOutHelp("", all)
 	return all
 }
