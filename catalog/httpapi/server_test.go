@@ -260,7 +260,7 @@ func TestUI(t *testing.T) {
 
 // Alerts link to the runbook, so every agent must serve it.
 func TestRunbookIsServedWithoutUI(t *testing.T) {
-	if r := newFixture(t, nil).do("GET", "/ui/docs/runbook.md", ""); r.status != 200 || !strings.Contains(r.body, "<h1 id=\"runbook\">") || !strings.Contains(r.header.Get("Content-Type"), "text/html") {
+	if r := newFixture(t, nil).do("GET", "/ui/docs/fix/runbook.md", ""); r.status != 200 || !strings.Contains(r.body, "<h1 id=\"runbook\">") || !strings.Contains(r.header.Get("Content-Type"), "text/html") {
 		t.Errorf("%+v", r)
 	}
 }

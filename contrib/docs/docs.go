@@ -3,7 +3,8 @@ package docs
 
 import "embed"
 
-// Pages are the files of the manual, in Markdown, and their diagrams.
+// Files holds the pages of the manual in Markdown, their diagrams, and the table of redirects.
+// The screenshots are too large to embed.
 //
-//go:embed *.md */*.md diagrams/*.svg
-var Pages embed.FS
+//go:embed *.md */*.md diagrams/*.svg redirects.txt
+var Files embed.FS

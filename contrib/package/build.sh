@@ -70,13 +70,13 @@ fi
 for shell in bash fish zsh; do "$native" completion "$shell" >"$OUT/$shell"; done
 "$native" man | gzip -9n >"$OUT/muster.1.gz"
 
-# The package has all pages in one directory, so the links change.
 rm -rf "$OUT/doc"
 cp -r contrib/docs "$OUT/doc"
 rm "$OUT/doc/docs.go"
-cp README.md "$OUT/doc/"
 contrib/package/dependencies.sh "${programs[@]}" >"$OUT/doc/dependencies.txt"
-sed -i 's#](contrib/docs/#](#g; s#](contrib)#](examples)#g; s#](LICENSE)#](copyright)#g; s#](\.\./\.\./README\.md#](README.md#g; s#](\.\./secondaries/#](examples/secondaries/#g' "$OUT"/doc/*.md
+# In the package, README stands beside the manual, and the developers' pages are missing.
+sed -E 's#\]\(contrib/docs/#](#g; s#\]\(LICENSE\)#](copyright)#g; s#\[([^]]*)\]\((contrib/development/[^)]*)\)#\1 (\2 in the source)#g' \
+  README.md >"$OUT/doc/README.md"
 
 mkdir "$OUT/doc/examples"
 cp -r contrib/example "$OUT/doc/examples/services"

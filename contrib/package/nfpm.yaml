@@ -38,6 +38,8 @@ contents:
   - {dst: /usr/share/muster, type: dir, file_info: {mode: 0755}}
   - {src: LICENSE, dst: /usr/share/doc/muster/copyright, file_info: {mode: 0644}}
   - {src: "${OUT}/doc", dst: /usr/share/doc/muster, type: tree, expand: true}
+  # muster.json names this path. A change to that file would make dpkg stop and ask on every host that has edited it.
+  - {src: reference/configuration.md, dst: /usr/share/doc/muster/configuration.md, type: symlink}
 scripts:
   postinstall: contrib/package/postinstall.sh
   preremove: contrib/package/preremove.sh

@@ -82,11 +82,13 @@ dpkg -i "$packages"/*.deb
 for f in bind/consul.conf dnsmasq/consul.conf unbound/consul.conf systemd-resolved/consul.conf services/api.json prometheus/alerts.yml grafana/muster.json; do
   [ -e "/usr/share/doc/muster/examples/$f" ] || fail "no example $f"
 done
-# Links in the manual must point into the package, except links to files that only the source tree has.
-while read -r link; do
-  case $link in '' | http*:* | contrib/cluster/*) continue ;; esac
-  [ -e "/usr/share/doc/muster/$link" ] || fail "the manual links to $link, which the package does not have"
-done < <(grep -oh '](\([^)# ]*\)' /usr/share/doc/muster/*.md | cut -c3- | sort -u)
+# Links in the manual must point into the package.
+while IFS=: read -r page link; do
+  link=${link#']('}
+  [[ $link != http*:* ]] || continue
+  [ -e "$(dirname "$page")/$link" ] || fail "$page links to $link, which the package does not have"
+done < <(grep -ro --include='*.md' ']([^)# ]*' /usr/share/doc/muster | sort -u)
+[ -e "$(grep -o '/usr/share/doc/[^;]*' /etc/muster.d/muster.json)" ] || fail 'muster.json names a missing page'
 muster validate /usr/share/muster/service.json /etc/muster.d >/dev/null || fail 'the shipped configuration is invalid'
 
 [ ! -w /proc/sys/net/ipv4/ping_group_range ] || [ "$(cut -f2 /proc/sys/net/ipv4/ping_group_range)" = 2147483647 ] || fail 'ping is not allowed'

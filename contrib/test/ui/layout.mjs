@@ -103,4 +103,24 @@ export const manualSteps = {
       await view.locator("h2:target").waitFor();
     }
   },
+
+  async "a released link finds a section that is on another page now"({ view, agent }) {
+    await view.goto(`${agent.base}/ui/docs/operations.md#when-most-servers-are-lost`, { waitUntil: "commit" });
+    await view.waitForURL(/\/fix\/recovery\.md#/);
+    await view.locator("h2:target").waitFor();
+  },
+
+  async "the sidebar, the contents and the search lead through the manual"({ view, agent }) {
+    await view.setViewportSize({ width: 1366, height: 768 });
+    await view.goto(`${agent.base}/ui/docs/`);
+
+    await view.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Configuration" }).click();
+    await view.getByRole("navigation", { name: "On this page" }).getByRole("link", { name: "Watches" }).click();
+    await view.locator("#watches:target").waitFor();
+
+    await view.getByRole("searchbox").fill("MusterNoLeader");
+    await view.keyboard.press("Enter");
+    await view.locator("article a").first().click();
+    await view.locator("#musternoleader:target").waitFor();
+  },
 };

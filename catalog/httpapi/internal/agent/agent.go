@@ -15,8 +15,10 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/ui/manual"
 	"muster/catalog/state"
 	"muster/catalog/stats"
+	"muster/contrib/docs"
 	"muster/metrics"
 )
 
@@ -48,12 +50,13 @@ type Deps struct {
 type handlers struct {
 	Deps
 	intervals   *intervals
+	manual      http.Handler
 	meshWarning sync.Once
 }
 
 // Routes returns the routes of the agent.
 func Routes(d Deps) []endpoint.Route {
-	h := &handlers{Deps: d, intervals: newIntervals(d.Series, time.Now())}
+	h := &handlers{Deps: d, intervals: newIntervals(d.Series, time.Now()), manual: manual.Handler(docs.Files)}
 	return slices.Concat(h.agentRoutes(), h.processRoutes(), h.debugRoutes())
 }
 

@@ -8,11 +8,11 @@ import (
 	"net/http/pprof"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/httpapi/ui"
 )
 
 // processRoutes are muster's own paths for browsers, scrapers and health checks.
@@ -35,9 +35,12 @@ func (h *handlers) root(*endpoint.Request) (endpoint.Response, error) {
 }
 
 func (h *handlers) ui(r *endpoint.Request) (endpoint.Response, error) {
-	if page, found := ui.Manual(r.Args["file"]); found {
-		return endpoint.Response{Handler: page}, nil
+	// The manual is served even if the UI is off, because alerts link to the runbook.
+	folder, _, _ := strings.Cut(r.Args["file"], "/")
+	if folder == "docs" {
+		return endpoint.Response{Handler: h.manual}, nil
 	}
+
 	if h.UI == nil {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusNotFound, "the UI is off; start the agent with -ui")
 	}

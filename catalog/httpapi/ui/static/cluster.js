@@ -43,7 +43,7 @@ export function clusterPage(app) {
     }
   })();
   return { title: "Cluster", element: h("section", null, h("h1", null, "Cluster"),
-    h("p", null, h("a", { href: "docs/runbook.md", target: "_blank" }, "Runbook: symptoms and fixes")), body), close: () => stop.abort(), update() {} };
+    h("p", null, h("a", { href: "docs/fix/runbook.md", target: "_blank" }, "Runbook: symptoms and fixes")), body), close: () => stop.abort(), update() {} };
 }
 
 // histories groups the live servers by the history of their data, as `muster members` does.

@@ -8,7 +8,7 @@ const keys = [["/", "filter, or the DNS name"], ["j k", "next and previous row"]
 export function helpDialog() {
   const box = h("dialog", { "aria-labelledby": "help-title" }, h("h2", { id: "help-title" }, "Keyboard shortcuts"),
     h("dl", { class: "keys" }, keys.filter(([key]) => access.acl || key !== "7").map(([key, text]) => h("div", null, h("dt", null, key.split(" ").map((k) => (k === "…" ? " … " : h("kbd", null, k)))), h("dd", null, text)))),
-    h("p", null, h("a", { href: "docs/runbook.md", target: "_blank" }, "Runbook: symptoms and fixes")),
+    h("p", null, h("a", { href: "docs/fix/runbook.md", target: "_blank" }, "Runbook: symptoms and fixes")),
     h("div", { class: "actions" }, h("button", { type: "button", autofocus: true, click: () => box.close() }, "Close")));
   box.addEventListener("close", () => box.remove());
   document.body.append(box);

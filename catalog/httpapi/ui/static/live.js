@@ -16,7 +16,7 @@ function stateOf(catalog, freshness) {
   const leaderless = freshness.state === "leaderless";
   const cause = leaderless ? `This agent knows no leader${datacenter && ` in ${datacenter}`}, so writes fail.` : "The agent's copy of the catalog is out of date.";
   return ["stale", leaderless ? "no leader" : "not live", [`${cause} The data is from ${clock(freshness.since)}${freshness.failed.size ? ", except for nodes that gossip lists as failed" : ""}. `,
-    h("a", { href: "#/cluster" }, "Cluster"), " · ", h("a", { href: `docs/runbook.md#${leaderless ? "musternoleader" : "musterstale"}`, target: "_blank" }, "Runbook")]];
+    h("a", { href: "#/cluster" }, "Cluster"), " · ", h("a", { href: `docs/fix/runbook.md#${leaderless ? "musternoleader" : "musterstale"}`, target: "_blank" }, "Runbook")]];
 }
 
 // showLive keeps the mark and the line up to date.

@@ -1,0 +1,166 @@
+package manual
+
+import (
+	"errors"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	extast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/text"
+)
+
+// minContents is the number of sections from which a page lists them.
+const minContents = 4
+
+var (
+	comment = regexp.MustCompile(`(?ms)^[ \t]*<!--.*?-->\n?`)
+	notInID = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+)
+
+// page is one Markdown file.
+type page struct {
+	Path  string
+	Title string
+	Body  template.HTML
+	Moved map[string]string // the new places of former sections, by their anchors
+
+	sections []*section // the first has the title as its heading
+}
+
+// section is a heading and the text up to the next one.
+type section struct {
+	Page    *page
+	Heading string
+	ID      string
+	Level   int
+
+	links    []link
+	passages []string // the paragraphs, list items, table rows and examples, without markup
+	words    sectionWords
+}
+
+type link struct{ Text, Target string }
+
+// Contents returns the sections to list beside a long page.
+func (p *page) Contents() []*section {
+	below := p.sections[1:]
+	if len(below) < minContents || p.Path == indexPage {
+		return nil
+	}
+	return below
+}
+
+// readPage converts a page to HTML. It drops raw HTML, and the images that files lacks.
+func readPage(files fs.FS, name string) (*page, error) {
+	source, err := fs.ReadFile(files, name)
+	if err != nil {
+		return nil, err
+	}
+	source = comment.ReplaceAll(source, nil)
+
+	markdown := goldmark.New(goldmark.WithExtensions(extension.Table))
+	tree := markdown.Parser().Parse(text.NewReader(source))
+	if _, titled := tree.FirstChild().(*ast.Heading); !titled {
+		return nil, errors.New("the page must start with its title")
+	}
+	dropMissingImages(tree, files, path.Dir(name))
+
+	p := &page{Path: name, Title: plainText(tree.FirstChild(), source), Moved: map[string]string{}}
+	p.split(tree, source)
+
+	var body strings.Builder
+	if err := markdown.Renderer().Render(&body, source, tree); err != nil {
+		return nil, err
+	}
+	p.Body = template.HTML(body.String())
+	return p, nil
+}
+
+func dropMissingImages(tree ast.Node, files fs.FS, dir string) {
+	for _, n := range descendants(tree) {
+		image, is := n.(*ast.Image)
+		if !is {
+			continue
+		}
+		if _, err := fs.Stat(files, path.Join(dir, string(image.Destination))); err != nil {
+			n.Parent().RemoveChild(n.Parent(), n)
+		}
+	}
+}
+
+// split finds the sections of the page, and gives each heading in the tree its anchor.
+func (p *page) split(tree ast.Node, source []byte) {
+	var current *section
+	used := map[string]int{}
+
+	for _, n := range descendants(tree) {
+		switch n := n.(type) {
+		case *ast.Heading:
+			heading := plainText(n, source)
+			current = &section{Page: p, Heading: heading, ID: newAnchor(heading, used), Level: n.Level}
+			p.sections = append(p.sections, current)
+			n.SetAttributeString("id", current.ID)
+		case *ast.Link:
+			current.links = append(current.links, link{Text: plainText(n, source), Target: string(n.Destination)})
+		case *ast.Paragraph, *ast.TextBlock, *extast.TableRow:
+			current.passages = append(current.passages, plainText(n, source))
+		case *ast.FencedCodeBlock, *ast.CodeBlock:
+			current.passages = append(current.passages, string(n.Lines().Value(source)))
+		}
+	}
+
+	for _, s := range p.sections {
+		s.words = wordsOfSection(s)
+	}
+}
+
+// newAnchor returns the anchor that code hosts give a heading. used counts those of the page so far.
+func newAnchor(heading string, used map[string]int) string {
+	anchor := notInID.ReplaceAllString(strings.ToLower(heading), "")
+	anchor = strings.ReplaceAll(anchor, " ", "-")
+
+	earlier := used[anchor]
+	used[anchor]++
+	if earlier > 0 {
+		return fmt.Sprintf("%s-%d", anchor, earlier)
+	}
+	return anchor
+}
+
+// descendants returns the nodes below n, in the order of the text.
+func descendants(n ast.Node) []ast.Node {
+	var all []ast.Node
+	for child := n.FirstChild(); child != nil; child = child.NextSibling() {
+		all = append(all, child)
+		all = append(all, descendants(child)...)
+	}
+	return all
+}
+
+// plainText returns the text of a node without its markup.
+func plainText(n ast.Node, source []byte) string {
+	var b strings.Builder
+	for _, part := range descendants(n) {
+		switch part := part.(type) {
+		case *ast.Text:
+			b.Write(part.Value(source))
+			if part.SoftLineBreak() {
+				b.WriteString(" ")
+			}
+		case *ast.AutoLink:
+			b.Write(part.Label(source))
+		case *extast.TableCell:
+			if b.Len() > 0 && part.HasChildren() {
+				b.WriteString(" · ")
+			}
+		}
+	}
+	return b.String()
+}
