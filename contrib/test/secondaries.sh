@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Transfers the zone to real DNS servers, as contrib/docs/integrate/zones.md says. Knot, NSD, BIND and CoreDNS follow three servers
 # through 1,000 random changes, a leader change and a restart. Their copies must equal the primary's zone.
-# Then Knot and BIND sign their copies, as contrib/docs/integrate/dnssec.md says.
+# Then Knot and BIND sign their copies, as contrib/docs/reference/integrations.md says.
 # Usage: contrib/test/secondaries.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 export LC_ALL=C
@@ -192,7 +192,7 @@ step 'secondaries that sign'
 await_match 30 'dnssec enable names the secondaries that do not sign' "*cut off*: $nsd:5300, $core:5300. *" "$MUSTER" dnssec enable
 "$MUSTER" dnssec enable -force
 # recipe NUMBER: prints a code block of the manual's section.
-recipe() { awk -v want="$1" '/^## / { here = /Secondaries that sign/ } here && /^```/ { fences++; next } here && fences == 2 * want - 1' contrib/docs/integrate/dnssec.md; }
+recipe() { awk -v want="$1" '/^## / { here = /Secondaries that sign/ } here && /^```/ { fences++; next } here && fences == 2 * want - 1' contrib/docs/reference/integrations.md; }
 sed -i '/type secondary;/r '<(recipe 1) "$tmp/named.conf"
 sed -i -e '/^zone:/d; /^  - domain: consul/{r '<(recipe 3) -e 'd}' "$tmp/knot.conf"
 muster() { "$MUSTER" "$@"; }

@@ -51,7 +51,7 @@ start_kresd_below_root() { # PORT: with the lines of the manual
     printf "modules.unload('%s')\n" ta_update priming detect_time_skew # they would ask the real root
     echo "trust_anchors.remove('.') trust_anchors.add('. DS $root_ds')"
     "$MUSTER" dnssec ds -for knot-resolver
-    sed -n "/^policy\.add/{s/127.0.0.1@/$server@/;p}" contrib/docs/integrate/dnssec.md
+    sed -n "/^policy\.add/{s/127.0.0.1@/$server@/;p}" contrib/docs/reference/integrations.md
     echo "policy.add(policy.all(policy.FORWARD('$resolvers@$root_port')))"
   } >"$tmp/kresd/kresd.conf"
   spawn kresd kresd -n -c "$tmp/kresd/kresd.conf" "$tmp/kresd"
