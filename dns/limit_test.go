@@ -340,7 +340,7 @@ func testDenialsAreLimited(t *testing.T) {
 	}
 }
 
-const amplificationPage = "../contrib/docs/reference/amplification.md"
+const amplificationPage = "DESIGN.md"
 
 // attack is a query that could be used for amplification. The worst of each kind is reported.
 type attack struct {

@@ -21,9 +21,9 @@ run_redis() {
 }
 # manual_file HOST HEADING: prints the first service file below a heading of the manual, for a host's address.
 manual_file() {
-  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/services.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
+  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
 }
-service_file() { manual_file "$1" 'Tags that follow a role'; }
+service_file() { manual_file "$1" 'Name the primary'; }
 
 step 'a primary and a replica'
 init server

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests muster top in a real terminal. tmux sends keys and reads the screen while a check fails and the agent restarts.
 # Usage: contrib/test/top.sh [MUSTER-BINARY]
-# SHOT=FILE saves the screen with the failing check, for contrib/docs/use/top.md.
+# SHOT=FILE saves the screen with the failing check, for contrib/docs/use/ui.md.
 . "$(dirname "$0")/lib.sh"
 require tmux:tmux dig:bind9-dnsutils curl:curl jq:jq
 setup "$@"
@@ -62,7 +62,7 @@ sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$shot" >"$SHOT"
 # Line breaks depend on the length of the version.
 normalize() { sed -E -e '/^DNS /d' -e 's/heaviest caller: .*//' -e 's/[0-9]+\.[0-9]+\.[0-9]+(-[^ ,]+)?/VERSION/g' -e 's/[0-9]+/N/g' | tr -s ' \n' '\n'; }
 # shellcheck disable=SC2016 # the backticks are Markdown
-diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/use/top.md | normalize) <(normalize <"$SHOT") || fail 'contrib/docs/use/top.md shows a different screen; SHOT=FILE saves the current one'
+diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/use/ui.md | normalize) <(normalize <"$SHOT") || fail 'contrib/docs/use/ui.md shows a different screen; SHOT=FILE saves the current one'
 
 # top uses colours unless NO_COLOR is set, and strips escape sequences from check output.
 screen capture-pane -p -e -t top | has -F -e $'\e[31m' -e $'\e[33m' || fail 'no colours'

@@ -73,7 +73,7 @@ recipe() {
     $0 ~ "^#+ " heading "$" { below = 1 }
     inside && /^```/ { exit }
     inside { print }
-    below && $0 == fence { inside = 1 }' "$repo/contrib/docs/use/services.md" | grep .
+    below && $0 == fence { inside = 1 }' "$repo"/contrib/docs/{use/services,reference/health}.md | grep .
 }
 
 # results prints the status and output of each check of the client a.

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Tests the lines of reference/guards.md that drain another program's unit. The cluster is secure, and the unit has its own user.
+# Tests the lines of use/maintenance.md that drain another program's unit. The cluster is secure, and the unit has its own user.
 # run.sh runs it inside a container.
 . "$(dirname "$0")/host.sh"
 
 in_dns() { dig_at 127.0.0.1 web.service.consul; }
 
-step 'a unit with the lines of reference/guards.md'
+step 'a unit with the lines of use/maintenance.md'
 dpkg -i /packages/new/*.deb >/dev/null
 muster init >/dev/null
 echo '{"service": {"id": "web-1", "name": "web", "address": "192.0.2.80"}}' >/etc/muster.d/web.json
 systemctl reload muster
 {
-  block_with /usr/share/doc/muster/reference/guards.md ini ExecStartPost
+  block_with /usr/share/doc/muster/use/maintenance.md ini ExecStartPost
   printf '%s\n' User=nobody 'ExecStart=sleep infinity' 'ExecStop=+sh -c "dig @127.0.0.1 -p 8600 web.service.consul >/run/last-answer"'
 } >/etc/systemd/system/web.service
 systemctl daemon-reload
