@@ -12,10 +12,10 @@ import (
 	"muster/catalog/acl"
 )
 
-// manualRoutes returns the routes in the table of security.md, each with the content of its column "needs".
+// manualRoutes returns the routes in the table of DESIGN.md, each with the content of its column "needs".
 func manualRoutes(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../contrib/docs/reference/security.md")
+	page, err := os.ReadFile("DESIGN.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,18 +32,18 @@ func manualRoutes(t *testing.T) map[string]string {
 	return needs
 }
 
-// TestManualRoutes checks that the manual's table has exactly the routes of the server port, and names their callers.
+// TestManualRoutes checks that the table in DESIGN.md has exactly the routes of the server port, and names their callers.
 func TestManualRoutes(t *testing.T) {
 	rows, permission := manualRoutes(t), regexp.MustCompile("`(acl|node):write`")
 	for name := range routes {
 		if rows[name] == "" {
-			t.Errorf("security.md has no row for %s", name)
+			t.Errorf("DESIGN.md has no row for %s", name)
 		}
 	}
 	for name, needs := range rows {
 		route, exists := routes[name]
 		if !exists {
-			t.Errorf("security.md has a row for %s, which is no route", name)
+			t.Errorf("DESIGN.md has a row for %s, which is no route", name)
 			continue
 		}
 		c := route.callers
@@ -54,11 +54,11 @@ func TestManualRoutes(t *testing.T) {
 			":write`":                 c.token != nil,
 		} {
 			if said := strings.Contains(needs, phrase); said != want {
-				t.Errorf("%s: security.md says %q: %v, want %v", name, phrase, said, want)
+				t.Errorf("%s: DESIGN.md says %q: %v, want %v", name, phrase, said, want)
 			}
 		}
 		if m := permission.FindStringSubmatch(needs); c.token != nil && (m == nil || !tokenPasses(t, c, m[1], "write") || tokenPasses(t, c, m[1], "read")) {
-			t.Errorf("%s needs another permission than security.md says:%s", name, needs)
+			t.Errorf("%s needs another permission than DESIGN.md says:%s", name, needs)
 		}
 	}
 }

@@ -11,7 +11,7 @@
 #   docker compose -f contrib/cluster/compose.yaml kill server1   # everything still answers
 #
 # Gossip is not encrypted here: it does not leave the network of these containers.
-# With several hosts set "encrypt", see contrib/docs/run/encryption.md.
+# With several hosts set "encrypt", see contrib/docs/reference/by-hand.md.
 name: muster
 
 x-agent: &agent

@@ -82,7 +82,7 @@ for host in s2 s3; do add_host $host "$servers"; done
 add_host c1 "$clients"
 
 step 'nomad setup consul'
-example run/access.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
+example reference/acls.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
 {
   example integrate/logins.md consul.hcl | sed "s/TOKEN/$(admin acl token create -policy-name nomad -format json | jq -r .SecretID)/"
   cat <<CONF

@@ -126,7 +126,7 @@ type keptFile struct {
 }
 
 // keptFiles lists every file that an agent writes to its data directory, with its reaction to damage. A new file needs
-// a row here and one in the table in files.md.
+// a row here. It needs one in reference/files.md too, unless the agent repairs it by itself.
 var keptFiles = []keptFile{
 	{pattern: "node-id", want: map[string]string{"locked": stops}},
 	{pattern: "node-id.copy"},

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// The step here follows "Other datacenters" in run/access.md. A datacenter from an invitation copies the tokens of dc1, so all
+// The step here follows "Other datacenters" in reference/acls.md. A datacenter from an invitation copies the tokens of dc1, so all
 // other steps there use copies, in any weather.
 
 // copies reports whether a host's datacenter copies tokens.

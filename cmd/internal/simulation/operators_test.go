@@ -15,7 +15,7 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// The steps here follow run/backups.md and recovery.md. Most need a cluster that has just passed an audit, as the manual does.
+// The steps here follow servers.md, backups.md and recovery.md. Most need a cluster that has just passed an audit, as the manual does.
 
 func (c *cluster) transfer(s plan.Step) bool {
 	h := c.homeAgent(s.At)

@@ -23,7 +23,7 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	case done && invitation == t.ID() && h.copied == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
 	case done || h.hasState():
-		return fmt.Errorf("the invitation starts the new datacenter %s, but %w. To join a datacenter that exists, see \"Adding a datacenter\" in run/servers.md", t.Datacenter, h.errHasState())
+		return fmt.Errorf("the invitation starts the new datacenter %s, but %w. To join a datacenter that exists, see \"Join two running clusters\" in reference/enrolment.md", t.Datacenter, h.errHasState())
 	case len(cfg.Gossip.LAN.Join) > 0:
 		return fmt.Errorf("the invitation starts the new datacenter %s, but a file in %s names a cluster to join: remove retry_join there", t.Datacenter, h.conf.Name())
 	case cfg.Ports.SerfWAN < 0:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs Nomad, Vault, Traefik and an application with the policies of contrib/docs/run/access.md, against a server from `muster init`.
+# Runs Nomad, Vault, Traefik and an application with the policies of the manual, against a server from `muster init`.
 # They run in a network namespace, where they reach nothing else. Needs root.
 # CI leaves this out, because the programs take 800 MB. Those in PATH are not installed again.
 . "$(dirname "$0")/../lib.sh"
@@ -17,9 +17,9 @@ isolate --net || fail 'this machine allows no network namespace'
 spawn muster "$MUSTER" agent -config-dir "$tmp/conf"
 await 30 'the server is ready' "$MUSTER" ready
 admin() { MUSTER_HTTP_TOKEN_FILE=$tmp/conf/tokens/management.token "$MUSTER" "$@"; }
-# token NAME: prints the secret of a new token with the page's policy NAME.hcl.
+# token NAME: prints the secret of a new token with the manual's policy NAME.hcl.
 token() {
-  sed -n "/^# $1.hcl\$/,/^\`\`\`/{/^\`/!p}" contrib/docs/run/access.md >"$tmp/$1.rules"
+  sed -n "/^# $1.hcl\$/,/^\`\`\`/{/^\`/!p}" contrib/docs/run/access.md contrib/docs/reference/acls.md >"$tmp/$1.rules"
   admin acl policy create -name "$1" -rules "@$tmp/$1.rules" >/dev/null
   admin acl token create -policy-name "$1" -format json | jq -r .SecretID
 }

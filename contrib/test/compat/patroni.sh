@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A Patroni cluster (Debian: patroni, postgresql) on muster: three servers, and two database hosts with a client
-# agent each. The hosts are configured as contrib/docs/run/backups.md recommends.
+# agent each. The hosts are configured as contrib/docs/reference/cluster.md recommends.
 #
 # 1. The agents of both database hosts restart. Then the muster leader freezes and dies while Patroni renews its session.
 #    The primary must stay primary.

@@ -6,7 +6,7 @@
 // An HTML comment before a block says how to replay it:
 //
 //	<!-- replay: dev -->                        with an agent -dev that has the example services
-//	<!-- replay: cluster -->                    with server1, server2, server3 and web1, set up as run/servers.md says
+//	<!-- replay: cluster -->                    with server1, server2, server3 and web1, set up as reference/by-hand.md says
 //	<!-- replay: shell -->                      without an agent
 //	<!-- replay: cluster anew -->               with a new cluster
 //	<!-- replay: no, why not -->                not at all

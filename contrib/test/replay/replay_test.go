@@ -38,7 +38,7 @@ func TestReplay(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, steps := pages(t), readSteps(t)
-	config := clusterConfig(t, filepath.Join(repoRoot, "contrib/docs/run/servers.md"))
+	config := clusterConfig(t, filepath.Join(repoRoot, "contrib/docs/reference/by-hand.md"))
 	for _, page := range list {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel() // pages mostly wait, and each has its own addresses

@@ -9,7 +9,7 @@ type Rights map[string]string
 // Management is the reader that may read everything.
 const Management = "management"
 
-// reads follows run/access.md: the rule for the exact name decides, otherwise the longest prefix. Nil reads everything.
+// reads follows reference/acls.md: the rule for the exact name decides, otherwise the longest prefix. Nil reads everything.
 func (r Rights) reads(resource, name string) bool {
 	if r == nil {
 		return true

@@ -21,7 +21,7 @@ import (
 // introduce the two.
 const joinTimeout = 5 * time.Second
 
-const joinHelp = `"Adding a datacenter" in run/servers.md has the steps`
+const joinHelp = `"Join two running clusters" in reference/enrolment.md has the steps`
 
 // checkJoined returns an error if this server gossips with the datacenter at an address, and cannot read its catalog.
 // If the address is a name, it checks all datacenters.
@@ -77,7 +77,7 @@ func remedyFor(err error) string {
 	case hasStatus(err, http.StatusForbidden):
 		return "set acl.tokens.replication to a token of that datacenter"
 	case errors.Is(err, enroll.ErrLinkRevoked):
-		return `link it again, as "Revoking a datacenter" in run/hosts.md says`
+		return `link it again, as "Revoke a datacenter" in run/datacenters.md says`
 	case errors.Is(err, certs.ErrOtherName):
 		return "give both datacenters the same domain"
 	case certs.IsDistrust(err):
