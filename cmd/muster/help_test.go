@@ -160,7 +160,7 @@ func TestManPage(t *testing.T) {
 	}
 	for line := range strings.Lines(page) {
 		request, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if strings.HasPrefix(request, "'") || strings.HasPrefix(request, ".") && !strings.Contains(".TH .SH .SS .TP .PP .B .I", request) {
+		if strings.HasPrefix(request, "'") || strings.HasPrefix(request, ".") && !strings.Contains(".TH .SH .SS .TP .PP .EX .EE .B .I", request) {
 			t.Errorf("roff would misread %q", line)
 		}
 	}
