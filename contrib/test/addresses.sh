@@ -4,7 +4,7 @@
 #   contrib/test/addresses.sh [MUSTER-BINARY]
 #
 # Each host is a network namespace. The script's own namespace is their switch and their router, and has no way out.
-# No host has a bind_addr, unless a message asks for it. The rules are in reference/topology.md, "The host's address". Go tests cover them
+# No host has a bind_addr, unless a message asks for it. The rules are in reference/addresses.md, "The host's address". Go tests cover them
 # with a described host, so this script covers what the kernel tells: the kinds of links, the flags of addresses, and the
 # address at which a route starts.
 #

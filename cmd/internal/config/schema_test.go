@@ -247,7 +247,10 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		}
 		try(file, text)
 	}
-	for _, page := range strings.Fields("acls configuration dns guards keys load lookups operations resolver services topology zones") {
+	pages := `use/services use/primaries use/lookups use/resolver run/access run/backups run/upgrades integrate/zones
+		reference/acls reference/addresses reference/by-hand reference/configuration reference/dns reference/health
+		reference/load reference/security`
+	for page := range strings.FieldsSeq(pages) {
 		text, err := os.ReadFile("../../../contrib/docs/" + page + ".md")
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// The steps here follow "The host's address" in reference/topology.md.
+// The steps here follow "The host's address" in reference/addresses.md.
 
 // links are the addresses that a host's agent sees. The network in memory knows only the host's own.
 type links struct{ atomic.Pointer[hostaddr.Fixed] }

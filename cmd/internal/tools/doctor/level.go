@@ -31,7 +31,7 @@ func (f levelFacts) evaluateSetting() []Finding {
 		return warn(fmt.Sprintf("set it to %d, or remove it", level),
 			"max_level is %d, but the cluster has level %d already, so a release of level %[1]d cannot read its data", f.setting, level)
 	case f.newest > 0 && f.setting > f.newest:
-		return warn("to keep the way back, set it to the level that `muster info` shows on a server",
+		return warn("to allow a rollback, set it to the level that `muster info` shows on a server",
 			"max_level is %d, and holds nothing back: the newest level is %d", f.setting, f.newest)
 	case !f.server && !kept && f.setting < f.newest:
 		return warn("set it on the servers, or remove it",
@@ -48,7 +48,7 @@ func (f levelFacts) evaluateLimit() []Finding {
 	}
 
 	newest := f.info.Text(stats.NewestLevel)
-	remedy := fmt.Sprintf("when you need no way back, set max_level to %s on the servers, and reload them", newest)
+	remedy := fmt.Sprintf("when you need no rollback, set max_level to %s on the servers, and reload them", newest)
 
 	return warn(remedy, "max_level keeps the cluster at level %s, without the features of level %s", kept, newest)
 }

@@ -48,6 +48,6 @@ func (n *Node) requireNotKeptBelow(level int, needs string) error {
 	}
 
 	return catalog.Errorf(catalog.Unavailable,
-		"%s level %d, but max_level keeps the cluster at level %d. Raise max_level on the servers when you need no way back",
+		"%s level %d, but max_level keeps the cluster at level %d. Raise max_level on the servers when you need no rollback",
 		needs, level, kept)
 }
