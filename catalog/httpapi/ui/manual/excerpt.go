@@ -32,10 +32,14 @@ func (q query) excerpt(s *section) []excerptWord {
 	return words
 }
 
-// bestPassage returns the first of the passages that fit best.
+// bestPassage returns the passage that fits best. If none fits better than the heading, that is the first.
 func (q query) bestPassage(s *section) string {
-	best := ""
-	bestFit := -1.0
+	if len(s.passages) == 0 {
+		return ""
+	}
+
+	best := s.passages[0]
+	bestFit := q.fit(s.Heading)
 	for _, passage := range s.passages {
 		fit := q.fit(passage)
 		if fit > bestFit {

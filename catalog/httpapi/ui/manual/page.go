@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/yuin/goldmark"
@@ -42,7 +43,7 @@ type section struct {
 	Level   int
 
 	links    []link
-	passages []string // the paragraphs, list items, table rows and examples, without markup
+	passages []string // the paragraphs, list items, table rows and lines of examples, without markup
 	words    sectionWords
 }
 
@@ -71,6 +72,7 @@ func readPage(files fs.FS, name string) (*page, error) {
 		return nil, errors.New("the page must start with its title")
 	}
 	dropMissingImages(tree, files, path.Dir(name))
+	markDefinitions(tree, source)
 
 	p := &page{Path: name, Title: plainText(tree.FirstChild(), source), Moved: map[string]string{}}
 	p.split(tree, source)
@@ -95,6 +97,18 @@ func dropMissingImages(tree ast.Node, files fs.FS, dir string) {
 	}
 }
 
+// markDefinitions marks the wide tables of keys and series. As a last column, their meanings would be too narrow to read.
+func markDefinitions(tree ast.Node, source []byte) {
+	const minColumns = 4
+
+	for _, n := range descendants(tree) {
+		wide := n.Kind() == extast.KindTableHeader && n.ChildCount() >= minColumns
+		if wide && plainText(n.LastChild(), source) == "meaning" {
+			n.Parent().SetAttributeString("class", "definitions")
+		}
+	}
+}
+
 // split finds the sections of the page, and gives each heading in the tree its anchor.
 func (p *page) split(tree ast.Node, source []byte) {
 	var current *section
@@ -112,7 +126,7 @@ func (p *page) split(tree ast.Node, source []byte) {
 		case *ast.Paragraph, *ast.TextBlock, *extast.TableRow:
 			current.passages = append(current.passages, plainText(n, source))
 		case *ast.FencedCodeBlock, *ast.CodeBlock:
-			current.passages = append(current.passages, string(n.Lines().Value(source)))
+			current.passages = slices.AppendSeq(current.passages, strings.Lines(string(n.Lines().Value(source))))
 		}
 	}
 
