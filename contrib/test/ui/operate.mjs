@@ -18,7 +18,7 @@ export const steps = {
     await eventually(async () => assert.deepEqual((await view.locator("table.list tr[data-key] a").allTextContents()).slice(0, 3), ["queue", "checkout", "mail"]));
     await eventually(async () => assert.match(await row(view, "queue").textContent(), /0 of 1/));
     await eventually(async () => assert.match(await row(view, "queue").locator("td.worst").textContent(), /^db2: dial tcp 192\.0\.2\.2:80: connect: connection refused · for \d+ (s|min)$/));
-    await eventually(async () => assert.equal(await row(view, "checkout").locator(".badge.degraded").count(), 1));
+    await eventually(async () => assert.equal(await row(view, "checkout").locator(".badge.impaired").count(), 1));
     await visit(view, agent.base, "#/nodes");
     await row(view, "db2").getByText("1 of 2 critical").waitFor();
   },

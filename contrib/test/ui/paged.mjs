@@ -99,9 +99,9 @@ export const steps = {
 
     await view.setViewportSize(desktop);
     await visit(view, agent.base, "#/services/search");
-    await view.locator(".head", { hasText: "3 of 4 critical" }).locator(".badge", { hasText: "degraded" }).waitFor();
-    await eventually(async () => assert.equal(await serviceStrip(view).locator("span").last().getAttribute("class"), "degraded"));
-    await look("degraded");
+    await view.locator(".head", { hasText: "3 of 4 critical" }).locator(".badge", { hasText: "impaired" }).waitFor();
+    await eventually(async () => assert.equal(await serviceStrip(view).locator("span").last().getAttribute("class"), "impaired"));
+    await look("impaired");
   },
 
   async "a failure comes before maintenance on the pages of services and nodes"({ view, agent }) {

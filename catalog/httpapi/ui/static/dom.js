@@ -17,7 +17,7 @@ export function h(tag, properties, ...children) {
   return element;
 }
 
-const signs = { passing: "✓", warning: "!", degraded: "!", critical: "✕", maintenance: "‖", alive: "✓", failed: "✕", left: "–" };
+const signs = { passing: "✓", warning: "!", impaired: "!", critical: "✕", maintenance: "‖", alive: "✓", failed: "✕", left: "–" };
 
 // badge shows a status as a word, a symbol and a colour.
 export function badge(status, text) {

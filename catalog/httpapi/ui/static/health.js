@@ -22,17 +22,17 @@ export function worse(a, b) {
 // healthyOf returns the number of instances that pass or warn. Only the agent decides which are in DNS; see dnsNote.
 export function healthyOf(counts) { return counts.passing + counts.warning; }
 
-// healthOf rates a service by the numbers of its instances in each status. With a critical instance, it is "degraded"
+// healthOf rates a service by the numbers of its instances in each status. With a critical instance, it is "impaired"
 // while another is healthy, and otherwise critical. Maintenance is somebody's decision, so it never counts as a failure.
 export function healthOf(counts) {
-  if (counts.critical > 0) return healthyOf(counts) > 0 ? "degraded" : "critical";
+  if (counts.critical > 0) return healthyOf(counts) > 0 ? "impaired" : "critical";
   if (counts.warning > 0) return "warning";
   return counts.maintenance > 0 ? "maintenance" : "passing";
 }
 
 const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
-const urgency = ["passing", "maintenance", "warning", "degraded", "critical"];
+const urgency = ["passing", "maintenance", "warning", "impaired", "critical"];
 
 // byUrgency sorts services, instances or nodes: what is down comes first, and maintenance after all that fails.
 export function byUrgency(a, b) {

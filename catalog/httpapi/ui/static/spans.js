@@ -1,7 +1,7 @@
 // Turns the events of the timeline into spans of health. It does not depend on the DOM.
 //
 // A span is {from, to, status, why}, with times in ms. Its status is a health status, "absent" (not registered) or
-// "unknown". A whole service can also be "degraded".
+// "unknown". A whole service can also be "impaired".
 
 import { healthOf, healthyOf } from "./health.js";
 
@@ -115,7 +115,7 @@ function serviceStatus(counts) {
 
 // totals returns the time in ms that the spans spend in each status.
 export function totals(spans) {
-  const sums = { critical: 0, degraded: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
+  const sums = { critical: 0, impaired: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
   for (const s of spans) sums[s.status] += s.to - s.from;
   return sums;
 }

@@ -11,7 +11,7 @@ const ranges = { "1h": 1, "12h": 12, "24h": 24, "7d": 168 }; // in hours
 const defaultRange = "1h";
 const afterChangeMs = 3000, refreshMs = 30000;
 const maxLagMs = 5000; // a timeline that ends this close to the present counts as complete
-const names = { passing: "passing", warning: "warning", degraded: "degraded", critical: "critical", maintenance: "maintenance", absent: "not registered", unknown: "unknown" };
+const names = { passing: "passing", warning: "warning", impaired: "impaired", critical: "critical", maintenance: "maintenance", absent: "not registered", unknown: "unknown" };
 
 // Timeline shows the past of scope, which is {service} or {node}. present returns what is registered now, as
 // {node, id, service, status}. rangeChanged is called when the range in the URL has changed.
@@ -132,7 +132,7 @@ const spent = (row, status) => `${names[status]} ${ago(0, Math.max(1000, row.tot
 
 // troubleOf says for how long a row was not healthy.
 function troubleOf(row) {
-  return ["critical", "degraded", "maintenance", "warning"].filter((status) => row.totals[status] > 0).map((status) => spent(row, status));
+  return ["critical", "impaired", "maintenance", "warning"].filter((status) => row.totals[status] > 0).map((status) => spent(row, status));
 }
 
 // strip draws the spans of a row. The style sheet gives each status its own shape, and a bad span a minimum width.

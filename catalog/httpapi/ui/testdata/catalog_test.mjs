@@ -53,7 +53,7 @@ sources[0].tell("change", change({ Checks: [check("n2", "n", "", "critical", 12)
 sources[0].tell("change", change({ Index: 13, Services: [{ Node: "N1", ID: "db-2", Service: "db", Address: "", Port: 1, Tags: null }] }));
 let detail = await next;
 assert.deepEqual([[...detail.nodes].sort(), [...detail.services].sort(), detail.all], [["n1", "n2"], ["db", "web"], false]);
-assert.deepEqual(view(), { web: "degraded 2", db: "degraded 2" });
+assert.deepEqual(view(), { web: "impaired 2", db: "impaired 2" });
 assert.equal(asked.length, 1);
 assert.deepEqual(catalog.seen.map((s) => `${s.id} ${s.From} ${s.To}`), ["n passing critical", "c2 critical passing"]);
 
@@ -79,7 +79,7 @@ assert.equal(catalog.state, "live");
 next = changed();
 sources[1].tell("reset", { Index: 20 });
 await next;
-assert.deepEqual(view(), { web: "degraded 2", db: "passing 1" });
+assert.deepEqual(view(), { web: "impaired 2", db: "passing 1" });
 assert.equal(asked.length, 2);
 
 // A revoked token is reported as such, not as a lost agent.

@@ -60,13 +60,13 @@ assert.equal(milliseconds(null), "");
 
 // A service is rated by its instances.
 const counts = (passing, warning, critical, maintenance) => ({ passing, warning, critical, maintenance });
-for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(1, 0, 3, 0), "degraded"], [counts(0, 1, 0, 0), "warning"], [counts(2, 0, 0, 1), "maintenance"],
-  [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "maintenance"], [counts(0, 0, 1, 1), "critical"], [counts(0, 1, 2, 0), "degraded"], [counts(0, 0, 0, 0), "passing"]]) {
+for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(1, 0, 3, 0), "impaired"], [counts(0, 1, 0, 0), "warning"], [counts(2, 0, 0, 1), "maintenance"],
+  [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "maintenance"], [counts(0, 0, 1, 1), "critical"], [counts(0, 1, 2, 0), "impaired"], [counts(0, 0, 0, 0), "passing"]]) {
   assert.equal(healthOf(given), want, JSON.stringify(given));
 }
 assert.equal(healthyOf(counts(2, 1, 4, 8)), 3);
-assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"], ["e", "degraded"]].map(([name, status]) => ({ name, status })).sort(byUrgency).map((s) => `${s.name} ${s.status}`),
-  ["c critical", "e degraded", "a warning", "b warning", "d maintenance", "a passing"]);
+assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"], ["e", "impaired"]].map(([name, status]) => ({ name, status })).sort(byUrgency).map((s) => `${s.name} ${s.status}`),
+  ["c critical", "e impaired", "a warning", "b warning", "d maintenance", "a passing"]);
 
 const warns = { CheckID: "w", Status: "warning" }, fails = { CheckID: "f", Status: "critical" };
 assert.equal(worse(warns, fails), fails);

@@ -6,7 +6,7 @@ const { rowsOf, serviceSpans } = await import(pathToFileURL(process.argv[2]));
 
 // The range is 0..10, and a strip has one letter for each unit: "-" is not registered, and "?" unknown.
 const at = (ms) => new Date(ms).toISOString();
-const letters = { passing: "p", warning: "w", degraded: "d", critical: "c", maintenance: "m", absent: "-", unknown: "?" };
+const letters = { passing: "p", warning: "w", impaired: "i", critical: "c", maintenance: "m", absent: "-", unknown: "?" };
 const drawn = (spans) => spans.map((s) => letters[s.status].repeat(s.to - s.from)).join("");
 const change = (time, Name, was, Status) => ({ Time: at(time), Kind: "instance", Action: "changed", Service: "web", Node: "N1", Name, Status, Was: was ? { Status: was } : undefined });
 const gap = (from, time, names) => ({ Time: at(time), From: from === null ? undefined : at(from), Kind: "instance", Action: "gap", ...names });
@@ -20,7 +20,7 @@ for (const [name, { now = { a: "passing" }, begins = -5, ends = 10, events = [],
   "a failure": { events: [change(2, "a", "passing", "critical"), change(4, "a", "critical", "passing")], want: { a: "ppccpppppp" } },
   "an event is newer than the page's catalog": { events: [change(8, "a", "passing", "critical")], want: { a: "ppppppppcc" } },
   "an instance comes and goes": { now: {}, events: [change(2, "b", "", "critical"), change(3, "b", "critical", "passing"), change(6, "b", "passing", undefined)], want: { b: "--cppp----" }, service: "--cppp----" },
-  "a gap of one instance": { now: { a: "passing", b: "passing" }, events: [gap(null, 4, ofA), change(6, "a", "critical", "passing")], want: { a: "????ccpppp", b: "pppppppppp" }, service: "ppppddpppp" },
+  "a gap of one instance": { now: { a: "passing", b: "passing" }, events: [gap(null, 4, ofA), change(6, "a", "critical", "passing")], want: { a: "????ccpppp", b: "pppppppppp" }, service: "ppppiipppp" },
   "a gap of the service": { events: [change(1, "a", "passing", "warning"), gap(3, 5, { Service: "WEB" })], want: { a: "pww??ppppp" } },
   "a gap of another service": { events: [gap(3, 5, { Service: "db" })], want: { a: "pppppppppp" } },
   "a gap of keys": { events: [gap(3, 5, { Kind: "key" })], want: { a: "pppppppppp" } },
@@ -28,7 +28,7 @@ for (const [name, { now = { a: "passing" }, begins = -5, ends = 10, events = [],
   "a gap whose changes are lost": { events: [change(1, "a", "passing", "critical"), gap(null, 5, { Kind: "cluster" })], want: { a: "?????ppppp" } },
   "an outage from before the range": { events: [outage(-3, 2), change(2, "a", "", "passing")], want: { a: "--pppppppp" }, service: "ccpppppppp" },
   "an outage that lasts": { now: {}, ends: 8, events: [change(5, "a", "passing", undefined), outage(5)], want: { a: "ppppp---??" }, service: "pppppccc??" },
-  "one of two instances fails": { now: { a: "critical", b: "passing" }, events: [change(4, "a", "passing", "critical")], want: { a: "ppppcccccc", b: "pppppppppp" }, service: "ppppdddddd" },
+  "one of two instances fails": { now: { a: "critical", b: "passing" }, events: [change(4, "a", "passing", "critical")], want: { a: "ppppcccccc", b: "pppppppppp" }, service: "ppppiiiiii" },
   "a hold is no outage": { now: { a: "maintenance" }, events: [change(4, "a", "passing", "maintenance"), outage(4)], want: { a: "ppppmmmmmm" }, service: "ppppmmmmmm" },
   "a failure beside a hold is one": { now: { a: "maintenance", b: "critical" }, events: [change(4, "b", "passing", "critical"), outage(4)], want: { a: "mmmmmmmmmm", b: "ppppcccccc" }, service: "mmmmcccccc" },
 })) {
