@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Prints the table "What programs see" of contrib/docs/reference/figures.md. It needs root, and takes about two minutes.
+# Prints the table "What programs see" of contrib/docs/reference/figures.md. It needs root, and takes about three minutes.
 # Usage: contrib/bench/programs.sh [MUSTER-BINARY]
 #
 # It runs in its own network and mount namespaces. Each program and setting has a service of ten instances in the client's
-# subnet. The program makes 20 requests a second, and the instance that got the most is then taken out of DNS.
+# subnet. The program makes up to 20 requests a second, and prints one line for each that fails. First all instances
+# answer. Then one refuses connections while it is in DNS. At last the instance that got the most is taken out of DNS.
 # shellcheck source=contrib/test/lib.sh
 . "$(dirname "$0")/../test/lib.sh"
 require gcc:gcc /usr/include/stdio.h:libc6-dev musl-gcc:musl-tools javac:default-jdk-headless node:nodejs nginx:nginx-light haproxy:haproxy \
-  python3:python3 ip:iproute2 dig:bind9-dnsutils
+  curl:curl python3:python3 ip:iproute2 dig:bind9-dnsutils
 setup "$@"
 # shellcheck source=contrib/test/lib/resolved.sh
 . "$repo/contrib/test/lib/resolved.sh"
