@@ -190,6 +190,51 @@ func TestDashboardUsesKnownSeries(t *testing.T) {
 	}
 }
 
+// A stat panel must not stay green when its data stops. With a range query, Grafana shows the last value in the range.
+// Without a mapping for null, it paints an empty result in the colour of the lowest threshold.
+func TestDashboardShowsMissingData(t *testing.T) {
+	type result struct{ Text, Color string }
+	type options struct {
+		Match  string
+		Result result
+	}
+	type mapping struct {
+		Type    string
+		Options options
+	}
+	var board struct {
+		Panels []struct {
+			Type, Title string
+			Targets     []struct{ Instant, Range bool }
+			FieldConfig struct{ Defaults struct{ Mappings []mapping } }
+		}
+	}
+	if err := json.Unmarshal([]byte(readFile(t, "../contrib/grafana/muster.json")), &board); err != nil {
+		t.Fatal(err)
+	}
+
+	noData := mapping{"special", options{"null", result{"no data", "gray"}}}
+	stats := 0
+	for _, p := range board.Panels {
+		if p.Type != "stat" {
+			continue
+		}
+		stats++
+
+		for _, q := range p.Targets {
+			if !q.Instant || q.Range {
+				t.Errorf("%s: a range query keeps an old value; use an instant query", p.Title)
+			}
+		}
+		if !slices.Contains(p.FieldConfig.Defaults.Mappings, noData) {
+			t.Errorf("%s: the mapping %+v is missing", p.Title, noData)
+		}
+	}
+	if stats == 0 {
+		t.Error("no stat panel was found")
+	}
+}
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

@@ -64,6 +64,8 @@ is ok rule_health
 is '' series ALERTS alertname job instance
 for job in "${jobs[@]}"; do is 1 value "$(panel '^Leader$' "$job")"; done
 panel . muster | while read -r expr; do promql "$expr" >/dev/null || fail "the dashboard's query $expr"; done
+counts=('Services down' 'Services degraded' 'Unhealthy services' 'Failed agents' 'Critical checks' 'Services in panic mode.*')
+for title in "${counts[@]}"; do is 0 value "$(panel "^$title$" muster)"; done
 
 step "healthy, under Consul's names"
 # These are the conditions of widespread alerts. Those on times depend on the machine's load.
@@ -90,5 +92,6 @@ step 'dc1 loses its last server, so the job of the follower knows nothing any mo
 crash "${pid[$follower]}"
 is 'muster-client/dc1 muster-clusters/a/dc1 muster-datacenters/dc1 muster/dc1' no_leader
 is ok rule_health
+for title in "${counts[@]}"; do is -1 value "$(panel "^$title$" muster-follower) or on () vector(-1)"; done
 crash_all
 echo 'alerts test passed'
