@@ -14,7 +14,20 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-const docPage = "../../../contrib/docs/reference/configuration.md"
+// docText returns the pages of the manual that list the keys.
+func docText(t *testing.T) string {
+	t.Helper()
+
+	all := ""
+	for _, name := range []string{"configuration.md", "sources.md", "definitions.md"} {
+		page, err := os.ReadFile("../../../contrib/docs/reference/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(page)
+	}
+	return all
+}
 
 // docRow is a table row of the manual: its cells by column heading.
 type docRow map[string]string
@@ -22,13 +35,9 @@ type docRow map[string]string
 // docRows returns the rows of the tables that have a column of this name.
 func docRows(t *testing.T, column string) []docRow {
 	t.Helper()
-	page, err := os.ReadFile(docPage)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var rows []docRow
 	var head []string // of the current table; nil outside tables
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(docText(t)) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "|") {
 			head = nil

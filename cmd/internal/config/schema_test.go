@@ -167,7 +167,7 @@ func makeSchema(t *testing.T) []byte {
 	m.foreign(root)
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	root["title"] = "configuration of a muster agent"
-	root["description"] = "Keys as contrib/docs/reference/configuration.md lists them. The agent reads comments and trailing commas too, and keys without regard to case and underscores."
+	root["description"] = "Keys as contrib/docs/reference lists them. Links are relative to that folder. The agent reads comments and trailing commas too, and keys without regard to case and underscores."
 	root["$defs"] = m.defs
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
@@ -249,7 +249,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	}
 	pages := `use/services use/primaries use/lookups use/resolver run/access run/backups run/upgrades integrate/zones
 		reference/acls reference/addresses reference/by-hand reference/configuration reference/dns reference/health
-		reference/load reference/security`
+		reference/definitions reference/sources reference/load reference/security`
 	for page := range strings.FieldsSeq(pages) {
 		text, err := os.ReadFile("../../../contrib/docs/" + page + ".md")
 		if err != nil {

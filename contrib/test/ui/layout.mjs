@@ -114,7 +114,7 @@ export const manualSteps = {
     await view.setViewportSize({ width: 1366, height: 768 });
     await view.goto(`${agent.base}/ui/docs/`);
 
-    await view.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Configuration" }).click();
+    await view.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Definitions" }).click();
     await view.getByRole("navigation", { name: "On this page" }).getByRole("link", { name: "Watches" }).click();
     await view.locator("#watches:target").waitFor();
 

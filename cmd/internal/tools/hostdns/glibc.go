@@ -53,10 +53,15 @@ func bias(addrs []netip.Addr, own []netip.Prefix, source func(netip.Addr) netip.
 		if len(first) < reachable {
 			slices.SortFunc(first, netip.Addr.Compare)
 			return fmt.Sprintf("glibc on this host prefers %s, for the longest common prefix with the host's address. "+
-				"To spread the load, set dns.address_limit to 1 in the service", formatAddrs(first))
+				"To spread the load, set dns.address_limit to %d in the service", formatAddrs(first), advisedLimit(reachable))
 		}
 	}
 	return ""
+}
+
+// advisedLimit leaves a program a second address to try. But a limit spreads the load only if it omits an address.
+func advisedLimit(addresses int) int {
+	return min(2, addresses-1)
 }
 
 // commonBits returns the length of the common prefix of two addresses of one family (RFC 3484 section 6, rule 9).
