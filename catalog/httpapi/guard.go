@@ -19,7 +19,7 @@ type hostList struct {
 }
 
 // privateSuffixes do not exist in the public DNS, so an outsider cannot point such a name at an agent.
-var privateSuffixes = []string{".localhost", ".internal", ".local", ".svc.cluster.local"}
+var privateSuffixes = []string{".localhost", ".internal", ".local", ".home.arpa", ".svc.cluster.local"}
 
 func newHostList(allowed []string) *hostList {
 	l := &hostList{names: map[string]bool{}, suffixes: slices.Clone(privateSuffixes)}
@@ -70,14 +70,30 @@ func (s *Server) guard(r *http.Request) error {
 	if endpoint.FromAgent(r) {
 		return nil
 	}
-	if !endpoint.OverUnixSocket(r) && !s.hosts.Load().permits(r.Host) {
+
+	// A page that rebinds its name to this agent knows no token.
+	if !endpoint.OverUnixSocket(r) && !s.hosts.Load().permits(r.Host) && !s.dispatcher.CarriesVerifiedToken(r) {
 		return endpoint.Errorf(http.StatusMisdirectedRequest,
-			"this agent does not answer to the host name %.100q; use an IP address or localhost, or add the name to http_config.allowed_hosts", r.Host)
+			"this agent does not answer to the host name %.100q without a token that its ACLs can verify; "+
+				"use an IP address or localhost, or add the name to http_config.allowed_hosts", r.Host)
 	}
+
 	if err := s.csrf.Check(r); err != nil {
-		return endpoint.Errorf(http.StatusForbidden, "cross-site %s refused", r.Method)
+		return errCrossSite(r)
 	}
 	return s.access.check(r)
+}
+
+// errCrossSite explains a refused write. Over plain HTTP, browsers send no Sec-Fetch-Site, so Origin is compared with
+// Host. The agent's own UI fails that test behind a proxy that replaces Host, as nginx does by default.
+func errCrossSite(r *http.Request) error {
+	if r.Header.Get("Sec-Fetch-Site") != "" {
+		return endpoint.Errorf(http.StatusForbidden, "cross-site %s refused", r.Method)
+	}
+	return endpoint.Errorf(http.StatusForbidden,
+		"cross-site %s refused: Origin %.100q does not match Host %.100q. A proxy must pass Host on: "+
+			"give nginx `proxy_set_header Host $http_host;`, and add the proxy's name to http_config.allowed_hosts",
+		r.Method, r.Header.Get("Origin"), r.Host)
 }
 
 // access restricts what clients of this agent's own listeners may do. Forwarded requests skip it, because the first

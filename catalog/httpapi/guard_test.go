@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"muster/catalog/acl"
 	"muster/catalog/pkg/testhost"
 )
 
@@ -30,6 +32,8 @@ func TestHosts(t *testing.T) {
 		"muster.internal":                200,
 		"nas.local:8500":                 200,
 		"consul.infra.svc.cluster.local": 200,
+		"nas.home.arpa:8500":             200,
+		"home.arpa.example.com":          421,
 		"svc.example.com":                421,
 		"internal.example.com":           421,
 		"evil.example.com":               421,
@@ -49,6 +53,60 @@ func TestHosts(t *testing.T) {
 	}
 	if status, body := f.raw("GET /v1/status/leader HTTP/1.0\r\n\r\n"); status != 200 {
 		t.Errorf("no host: %d %s", status, body)
+	}
+}
+
+// allowsAll resolves tokens as a client without servers does under the down policy "allow".
+type allowsAll struct{ acl.Callers }
+
+func (allowsAll) Resolve(acl.Tables, string, time.Time) (acl.Caller, error) {
+	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: acl.Compile(acl.Write)}, nil
+}
+
+func TestOnlyAVerifiedTokenPassesWithAnyHost(t *testing.T) {
+	g := newACLAgent(t, nil)
+	valid := g.tokens["manager"].SecretID
+	g.config.Tokens.AgentRecovery = "rescue"
+	g.config.Tokens.Default = acl.Secret(valid)
+
+	reporting := newACLAgent(t, nil)
+	reporting.dispatcher.ACL.ReportOnly = func() bool { return true }
+	down := newACLAgent(t, nil)
+	down.dispatcher.ACL.Resolver = allowsAll{}
+
+	const token = "X-Consul-Token: "
+	for _, c := range []struct {
+		name          string
+		agent         *fixture
+		query, header string
+		status        int
+	}{
+		{"a token", g.fixture, "", token + valid, 200},
+		{"a bearer token", g.fixture, "", "Authorization: Bearer " + valid, 200},
+		{"a token in the query", g.fixture, "?token=" + valid, token, 200},
+		{"a token at a client", g.newClient().fixture, "", token + valid, 200},
+		{"the recovery token", g.fixture, "", token + "rescue", 200},
+		{"a token without the permission", g.fixture, "", token + g.tokens["keys"].SecretID, 403},
+		{"the agent's default", g.fixture, "", token, 421},
+		{"the anonymous token", g.fixture, "", token + "anonymous", 421},
+		{"the anonymous token with spaces", g.fixture, "?token=+anonymous+", token, 421},
+		{"an unknown token", g.fixture, "", token + "guess", 421},
+		{"an expired token", g.fixture, "", token + g.tokens["expired"].SecretID, 421},
+		{"report-only mode", reporting.fixture, "", token + "guess", 421},
+		{"a down policy", down.fixture, "", token + "guess", 421},
+		{"before the bootstrap", newACLFixture(t).fixture, "", token + "guess", 421},
+		{"ACLs are off", newFixture(t, nil), "", token + valid, 421},
+	} {
+		if r := c.agent.do("GET", "/v1/agent/self"+c.query, "", "Host: n1.example.com", c.header); r.status != c.status {
+			t.Errorf("%s: %d %.200s, want %d", c.name, r.status, r.body, c.status)
+		}
+	}
+}
+
+func TestAProxyThatReplacesHostIsExplained(t *testing.T) {
+	r := newFixture(t, nil).do("PUT", "/v1/kv/a", "", "Origin: http://ui.example.com:8080")
+	if r.status != 403 || !strings.Contains(r.body, "proxy_set_header Host $http_host;") {
+		t.Errorf("%d %s", r.status, r.body)
 	}
 }
 

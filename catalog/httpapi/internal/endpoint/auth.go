@@ -2,7 +2,6 @@ package endpoint
 
 import (
 	"context"
-	"crypto/subtle"
 	"errors"
 	"net/http"
 	"time"
@@ -168,8 +167,7 @@ func (r *Request) Reauthenticate(tables acl.Tables) error {
 }
 
 func (r *Request) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
-	recovery := r.d.ACL.Config().Tokens.AgentRecovery
-	if r.auth.scope != clusterData && recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
+	if r.auth.scope != clusterData && r.d.isRecoveryToken(secret) {
 		return acl.Recovery(r.d.Node), nil
 	}
 	return r.Resolver().Resolve(tables, secret, time.Now())
