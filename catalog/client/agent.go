@@ -30,6 +30,11 @@ func (c *Client) AgentServices(ctx context.Context, q Query) (map[string]api.Age
 	return get[map[string]api.AgentService](ctx, c, "/v1/agent/services", "", q.values())
 }
 
+// AgentService returns one of the agent's own instances. An unknown ID is an [Error] with status 404.
+func (c *Client) AgentService(ctx context.Context, id string) (*api.AgentService, error) {
+	return get[*api.AgentService](ctx, c, "/v1/agent/service/", id, nil)
+}
+
 // AgentChecks returns the checks registered with the agent, by ID.
 func (c *Client) AgentChecks(ctx context.Context, q Query) (map[string]api.HealthCheck, error) {
 	return get[map[string]api.HealthCheck](ctx, c, "/v1/agent/checks", "", q.values())

@@ -25,7 +25,7 @@ func Commands(c *console.Console) []*cli.Command {
 	s := &commandSet{c}
 	return []*cli.Command{
 		s.eventCommand(), s.forceLeaveCommand(), s.infoCommand(), s.joinCommand(), s.keygenCommand(), s.keyringCommand(), s.leaveCommand(),
-		s.membersCommand(), s.readyCommand(), s.reloadCommand(), s.rttCommand(),
+		s.membersCommand(), s.reloadCommand(), s.rttCommand(),
 	}
 }
 
@@ -77,22 +77,6 @@ func deleteMisleading(figures stats.Values) {
 	// Backup scripts take "leader = false" for a follower, because Consul's clients do not print it.
 	if !figures.Flag(stats.IsServer) {
 		figures.Delete(stats.IsLeader)
-	}
-}
-
-func (s *commandSet) readyCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "ready",
-		Usage: "exit with 0 if the agent is ready, with 1 if not: for health checks",
-		Flags: console.AgentFlags(
-			console.SwitchFlag("current-settings", "also fail while the agent runs with its former settings, or with HTTPS closed"),
-		),
-		Action: s.ControlAction(func(c *cli.Context, agent *client.Client) error {
-			if c.Bool("current-settings") {
-				return agent.ReadyWithCurrentSettings(c.Context)
-			}
-			return agent.Ready(c.Context)
-		}),
 	}
 }
 

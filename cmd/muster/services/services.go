@@ -25,7 +25,8 @@ type commandSet struct{ *console.Console }
 func Commands(c *console.Console) []*cli.Command {
 	s := &commandSet{c}
 	return []*cli.Command{
-		s.catalogCommand(), s.checksCommand(), s.drainCommand(), s.historyCommand(), s.maintCommand(), s.servicesCommand(), s.whyCommand(),
+		s.catalogCommand(), s.checksCommand(), s.drainCommand(), s.historyCommand(), s.maintCommand(), s.readyCommand(),
+		s.servicesCommand(), s.whyCommand(),
 	}
 }
 

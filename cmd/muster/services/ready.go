@@ -1,0 +1,175 @@
+package services
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/muster/console"
+)
+
+func (s *commandSet) readyCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "ready",
+		Usage: "exit with 0 if the agent or an instance is ready, with 1 if not",
+		Description: "A deployment waits for its instance with: muster ready -service web -wait 1m\n" +
+			"With ACLs, -service needs sudo, or a token that may read the service and its nodes.",
+		Flags: console.AgentFlags(
+			&cli.StringFlag{Name: "service", Usage: "also fail unless this agent's instance `ID` is healthy and in its DNS"},
+			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `DURATION`, also while the agent is not up", DefaultText: "one try"},
+			console.SwitchFlag("current-settings", "also fail while the agent runs with its former settings, or with HTTPS closed"),
+		),
+		Action: func(c *cli.Context) error {
+			if c.IsSet("service") { // the control socket shows no instances
+				return s.AgentAction(ready)(c)
+			}
+			return s.ControlAction(ready)(c)
+		},
+	}
+}
+
+func ready(c *cli.Context, agent *client.Client) error {
+	id := c.String("service")
+	if c.IsSet("service") && id == "" { // a script's unset variable must not pass for a healthy instance
+		return console.Usagef(c, "-service is empty: write the ID of an instance")
+	}
+	limit := c.Duration("wait")
+	if limit < 0 {
+		return console.Usagef(c, "-wait %v is negative: write a duration such as 30s", limit)
+	}
+
+	agentReady := agent.Ready
+	if c.Bool("current-settings") {
+		agentReady = agent.ReadyWithCurrentSettings
+	}
+
+	return keepTrying(c.Context, limit, func(ctx context.Context) error {
+		if err := agentReady(ctx); err != nil || id == "" {
+			return err
+		}
+		return instanceReady(ctx, agent, id)
+	})
+}
+
+// keepTrying repeats try until it succeeds, the agent denies it, or limit has passed. Without a limit it tries once.
+func keepTrying(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
+	if limit == 0 {
+		return try(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	reason := errors.New("the agent does not answer")
+	backoff := wait.Backoff{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
+		err := try(ctx)
+		if err == nil || hasStatus(err, http.StatusForbidden) {
+			return err
+		}
+		if ctx.Err() == nil { // a try that the limit cuts short must not hide the failing check
+			reason = err
+		}
+
+		if wait.Sleep(ctx, backoff.Next()) != nil {
+			return fmt.Errorf("after %v: %w", limit, reason)
+		}
+	}
+}
+
+func hasStatus(err error, status int) bool {
+	refused, is := errors.AsType[*client.Error](err)
+	return is && refused.Status == status
+}
+
+// instanceReady returns why an instance of the agent is not healthy in the agent's DNS, or nil.
+func instanceReady(ctx context.Context, agent *client.Client, id string) error {
+	own, err := agent.AgentService(ctx, id)
+	if hasStatus(err, http.StatusNotFound) {
+		return fmt.Errorf("this agent has no instance with the ID %q. A new service file needs `muster reload`", id)
+	}
+	if err != nil {
+		return err
+	}
+
+	// The agent's own results come first. Just after a registration, DNS still has those of the former version.
+	checks, err := agent.AgentChecks(ctx, client.Query{})
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(checks)) {
+		if k := checks[key]; k.ServiceID == own.ID && k.Status == "critical" {
+			return fmt.Errorf("%s is not ready: %s", id, failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes)))
+		}
+	}
+
+	e, err := agent.Explain(ctx, own.Service, "SRV", true) // SRV covers both IP families, and host names
+	if err != nil {
+		return err
+	}
+	if why := whyNotInDNS(own, e); why != "" {
+		return fmt.Errorf("%s is not ready: %s", id, why)
+	}
+	return nil
+}
+
+// whyNotInDNS returns "" if DNS has the instance as the agent has it, and takes it for healthy.
+func whyNotInDNS(own *api.AgentService, e *api.Explanation) string {
+	if len(e.Names) == 0 {
+		return "DNS answers " + answerSummary(e)
+	}
+	name := &e.Names[0]
+
+	i := slices.IndexFunc(name.Considered, func(c api.ExplainedInstance) bool {
+		inDatacenter := c.Datacenter == "" || c.Datacenter == e.Agent.Datacenter
+		return inDatacenter && c.ID == own.ID && catalog.EqualFold(c.Node, e.Agent.Node)
+	})
+	switch {
+	case i >= 0 && name.Considered[i].Port == own.Port:
+		return whyUnfit(&name.Considered[i])
+	case len(name.Refused) > 0:
+		return strings.Join(name.Refused, "; ")
+	case i >= 0:
+		return fmt.Sprintf("DNS still has its former port %d", name.Considered[i].Port)
+	}
+	return fmt.Sprintf("the agent has it, but DNS does not (%s). `muster doctor` says more", answerSummary(e))
+}
+
+// whyUnfit returns "" for an instance that DNS gives out when its turn comes.
+//
+// One answer does not tell. A guard keeps a critical instance in it, and a rollout must stop there. A limit, a priority
+// or a zone leaves a healthy instance out of it, and a rollout must go on.
+func whyUnfit(c *api.ExplainedInstance) string {
+	eligible := c.In || slices.Contains([]string{"not-drawn", "stand-by", "not-local"}, c.Verdict)
+	if eligible && c.Status != "critical" {
+		return ""
+	}
+
+	var failures []string
+	for _, k := range c.Checks {
+		if k.Status != "passing" {
+			failures = append(failures, failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes)))
+		}
+	}
+	return cmp.Or(strings.Join(failures, "; "), c.Why, c.Status)
+}
+
+// failureText describes a check in one line.
+func failureText(id, status, output string) string {
+	text := fmt.Sprintf("check %q is %s", id, status)
+	if lines := firstLines(output); lines != nil {
+		text += ": " + lines[0]
+	}
+	return text
+}
