@@ -122,6 +122,12 @@ func (t Tables) NextExpiry() (at time.Time, ok bool) {
 	return time.Time{}, false
 }
 
+// HasHash is HasSecret by the hash of a secret. Knowing a hash does not prove that one holds the token.
+func (t Tables) HasHash(hash SecretHash) bool {
+	_, known := t.secrets.Get(string(hash[:]))
+	return known
+}
+
 // HasSecret reports whether any token, even an expired one, has the secret.
 func (t Tables) HasSecret(secret string) bool {
 	_, known := t.secrets.Get(secretKey(secret))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/pkg/wait"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
@@ -32,6 +33,7 @@ type client struct {
 
 	sawClock func(addr string, theirs time.Time) // optional: gets the time that a server has proved
 	anyClock bool                                // go on although the clocks differ
+	anyName  bool                                // go on with any certificate of a trusted CA; only for requests without a secret
 }
 
 const (
@@ -50,6 +52,8 @@ type Host struct {
 	Key     crypto.Signer
 	// Former is the key of a host that returns. Set it only after [Lapsed], because older servers ignore it.
 	Former string
+	// HeldToken is the hash of a token that the host has from earlier, or zero. See [Grant.KnowsHeldToken].
+	HeldToken acl.SecretHash
 	// CAs are those that the host trusts already, as a member of a cluster. If it is set, the servers must prove that
 	// they hold one of these, instead of the ticket's.
 	CAs  []*x509.Certificate
@@ -66,7 +70,9 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	if len(h.CAs) > 0 {
 		c.cas = fingerprints(h.CAs)
 	}
-	r, err := c.askLeader(ctx, t.Servers, request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData, Former: h.Former})
+	r, err := c.askLeader(ctx, t.Servers, request{
+		Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData, Former: h.Former, HeldToken: h.HeldToken,
+	})
 	if err != nil {
 		return Grant{}, err
 	}
@@ -159,12 +165,12 @@ func isAlert(err error) bool {
 func (c client) verify(addr string, chain []*x509.Certificate, now time.Time) error {
 	leaf, ca := chain[0], chain[len(chain)-1]
 	if !slices.Contains(c.cas, Fingerprint(ca)) {
-		return errors.New("this server belongs to another cluster: its CA is not the expected one, so nothing was sent to it")
+		return &otherClusterError{ca: Fingerprint(ca)}
 	}
 	if err := leaf.CheckSignatureFrom(ca); err != nil {
 		return fmt.Errorf("the server's certificate is signed by an unknown authority: %w", err)
 	}
-	if !slices.Contains(leaf.DNSNames, c.name) {
+	if !slices.Contains(leaf.DNSNames, c.name) && !c.anyName {
 		return fmt.Errorf("the certificate is not that of %s", c.name)
 	}
 

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
@@ -41,6 +42,7 @@ type request struct {
 	ID         string         `json:",omitempty"` // as in [Host]
 	HasData    bool           `json:",omitempty"`
 	Former     string         `json:",omitempty"`
+	HeldToken  acl.SecretHash `json:",omitzero"`
 }
 
 // reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
@@ -63,6 +65,8 @@ type Grant struct {
 	Certificates Certificates `json:",omitzero"`
 	Token        string       `json:",omitempty"`
 	Cluster      Cluster      `json:",omitzero"`
+	// KnowsHeldToken says whether the cluster has [Host.HeldToken]. It is nil without one, and from servers up to 0.3.0.
+	KnowsHeldToken *bool `json:",omitempty"`
 }
 
 // Cluster holds the settings that a new host needs.
@@ -265,7 +269,12 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 		}
 		snap = s.Node.Snapshot()
 	}
-	return s.grant(snap, peer)
+
+	grant, err := s.grant(snap, peer)
+	if q.HeldToken != (acl.SecretHash{}) {
+		grant.KnowsHeldToken = new(snap.ACL().HasHash(q.HeldToken))
+	}
+	return grant, err
 }
 
 func invitationWith(snap *state.Snapshot, secret string) (*enrolment.Invitation, error) {

@@ -24,6 +24,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"muster/catalog/acl"
 	"muster/catalog/enrolment"
 	"muster/cmd/internal/hostaddr"
 	"muster/cmd/muster/console"
@@ -228,15 +229,24 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		fmt.Fprintf(h.out, "This machine is a copy of the host %s: %s. It enrolls as a host of its own.\n", h.earlier.NodeName, h.copied)
 	case done && invitation == t.ID():
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed."+h.doubt())
+	case me.InvitedElsewhere(c.Context, t):
+		return h.errOtherCluster()
 	case server && t.Role != enrolment.Server:
 		return errors.New("this host is a server by its files, and the invitation is for a client")
 	case me.HasData && !server && t.Role == enrolment.Server:
 		return errors.New("this host is a client by its files, and the invitation is for a server")
 	case done && sameCluster && t.Node == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`."+h.doubt())
+	case done && len(me.CAs) > 0 && t.Node == "":
+		return h.errUnknownCA(t, me.Node)
 	case (done || h.hasState()) && me.ID == "" && (t.Node == "" || len(me.CAs) == 0):
 		return fmt.Errorf("%w. To enroll it in the same cluster, use `%s invite create -role %s -node %s`", h.errHasState(), s.Name, t.Role, me.Node)
 	}
+
+	if token := h.managementToken(); token != "" {
+		me.HeldToken = acl.HashSecret(token)
+	}
+
 	pending := "tls/pending-" + t.ID() + ".pem"
 	var keyPEM []byte
 	if me.Key, keyPEM, err = h.pendingKey(pending); err != nil {
@@ -254,8 +264,8 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 			return withSudoHint(err)
 		}
 	}
-	if len(me.CAs) == 0 {
-		if err := h.setAsideManagementToken(grant.Cluster); err != nil {
+	if len(me.CAs) == 0 || grant.KnowsHeldToken != nil {
+		if err := h.setAsideManagementToken(grant); err != nil {
 			return err
 		}
 	}

@@ -235,7 +235,8 @@ func (h *host) errHasState() error {
 	if h.hasLostSettings() {
 		return h.errLostSettings()
 	}
-	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. To start anew, stop the agent and empty that directory", h.data.Name())
+	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. "+
+		"Only if that cluster no longer needs this host, stop the agent and move the files there aside", h.data.Name())
 }
 
 // checkFresh chooses the address of a new agent that joins some servers, or none. It refuses settings with which the
@@ -258,8 +259,14 @@ func (h *host) checkFresh(network sockets.Network, servers []string) error {
 
 // setAsideManagementToken renames a management token that may be of another cluster, and says so. Commands would prefer
 // it to the host's token, and a snapshot of that cluster needs it.
-func (h *host) setAsideManagementToken(joined enroll.Cluster) error {
-	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.earlier.Encrypt })
+//
+// Older servers do not say whether they know the token, so the gossip key decides for them. That is weaker evidence: an
+// operator may have copied the key to a second cluster, in an attempt to join the two.
+func (h *host) setAsideManagementToken(joined enroll.Grant) error {
+	sameCluster := slices.ContainsFunc(joined.Cluster.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.earlier.Encrypt })
+	if joined.KnowsHeldToken != nil {
+		sameCluster = *joined.KnowsHeldToken
+	}
 	if sameCluster || !h.conf.has(console.ManagementTokenFile) {
 		return nil
 	}

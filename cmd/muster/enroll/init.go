@@ -128,7 +128,7 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	grant := enroll.Grant{Certificates: f.Certificates, Token: f.Token, Cluster: from.cluster}
 	grant.Cluster.Join = []string{at(cfg.Ports.SerfLAN)}
 	if f.ManagementToken != h.managementToken() {
-		if err := h.setAsideManagementToken(enroll.Cluster{}); err != nil {
+		if err := h.setAsideManagementToken(enroll.Grant{}); err != nil {
 			return err
 		}
 		if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {

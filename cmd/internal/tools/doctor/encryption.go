@@ -175,7 +175,9 @@ var mismatchRemedies = map[gossip.Mismatch]string{
 	gossip.PlainRefused: "set encrypt_verify_outgoing to true, and restart. Until all agents send encrypted gossip, the others need " +
 		"encrypt_verify_incoming: false",
 	gossip.OtherKey: "on the agent with the old key, set encrypt to the key that `muster keyring -list` shows on a server, " +
-		"remove gossip/keyring.json and gossip-wan/keyring.json from the data directory, and restart. On an enrolled host, encrypt is in enrolment.json",
+		"remove gossip/keyring.json and gossip-wan/keyring.json from the data directory, and restart. On an enrolled host, encrypt is in enrolment.json. " +
+		"But copy no key if `muster init` has run on a rebuilt server, which is then another cluster: " + seeSecondCluster,
+	ofOtherCluster: "copy no key, and keep this host's data: " + seeSecondCluster,
 }
 
 const relaxVerifyRemedy = "set encrypt_verify_incoming and encrypt_verify_outgoing to false on all agents that have a key, and restart them, until the others have it"

@@ -32,7 +32,9 @@ func checkMembers(ctx context.Context, c *agentInfo) []Finding {
 		answering = answeringFailed(ctx, members)
 	}
 
-	return slices.Concat(evaluateMembers(members, answering), evaluateACLModes(members), evaluateEnrolment(members))
+	members = markOtherClusters(ctx, members, c.trustingHost().ForeignCAs)
+
+	return slices.Concat(evaluateMembers(members, answering), checkFormerCluster(c, members), evaluateACLModes(members), evaluateEnrolment(members))
 }
 
 // answeringFailed returns the failed members whose gossip address accepts TCP connections and does not belong to an
