@@ -302,6 +302,15 @@ groups:
           description: "Its last start or reload found a mistake{{ with $labels.file }} in {{ . }}{{ end }}. Run muster doctor there, correct the file, and reload."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
 
+      - alert: MusterRegistrationRefused
+        expr: muster_acl_refused_registrations > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "ACLs refuse registrations of the agent at {{ $labels.instance }}"
+          description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterregistrationrefused"
+
       - alert: MusterGossipRefused
         # The range is much shorter than "for", so that one burst is not enough.
         expr: sum by (job, cluster, instance, reason) (increase(muster_gossip_refused_total{reason=~"key|name"}[4m])) > 0

@@ -127,6 +127,23 @@ tests:
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
+  - name: ACLs refuse the token of a service file, and one host gets its token soon
+    interval: 1m
+    input_series:
+      - {series: 'muster_acl_refused_registrations{job="muster", instance="a"}', values: '0 1x8 0'}
+      - {series: 'muster_acl_refused_registrations{job="muster", instance="b"}', values: '0 1x2 0x6'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: MusterRegistrationRefused}
+      - eval_time: 7m
+        alertname: MusterRegistrationRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a}
+            exp_annotations:
+              summary: "ACLs refuse registrations of the agent at a"
+              description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterregistrationrefused"
+      - {eval_time: 10m, alertname: MusterRegistrationRefused}
+
   - name: a reload is refused, and only one host is corrected
     interval: 1m
     input_series:
