@@ -98,6 +98,12 @@ func biasRows(e *api.Explanation) [][]string {
 	if len(e.Names) == 0 || e.Names[len(e.Names)-1].Service == "" {
 		return nil
 	}
+
+	leftOutByLimit := func(c api.ExplainedInstance) bool { return c.Verdict == "not-drawn" }
+	if slices.ContainsFunc(e.Names[len(e.Names)-1].Considered, leftOutByLimit) {
+		return nil // the load is spread already
+	}
+
 	var addrs []netip.Addr
 	for _, record := range e.Answer { // NAME TTL CLASS TYPE DATA
 		if a, err := netip.ParseAddr(record[strings.LastIndexByte(record, ' ')+1:]); err == nil {

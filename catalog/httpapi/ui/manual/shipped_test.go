@@ -24,7 +24,8 @@ func TestReleasedLinksKeepWorking(t *testing.T) {
 
 		w := get(h, name)
 		if w.Code == http.StatusTemporaryRedirect {
-			w = get(h, strings.TrimPrefix(w.Header().Get("Location"), Root))
+			location, _, _ := strings.Cut(w.Header().Get("Location"), "#")
+			w = get(h, strings.TrimPrefix(location, Root))
 		}
 		if w.Code != http.StatusOK {
 			t.Fatalf("%s: status %d: correct contrib/docs/redirects.txt\n%s", target, w.Code, w.Body)

@@ -37,3 +37,11 @@ func TestBias(t *testing.T) {
 		}
 	}
 }
+
+func TestAdvisedLimitOmitsAnAddress(t *testing.T) {
+	for addresses, want := range map[int]int{2: 1, 3: 2, 10: 2} {
+		if got := advisedLimit(addresses); got != want {
+			t.Errorf("for %d addresses the advice is %d, want %d", addresses, got, want)
+		}
+	}
+}
