@@ -177,6 +177,12 @@ func (p Pool) Left() Int { return Int(p + ".left") }
 // HealthScore says how far the agent falls behind with its probes of other members. 0 means that it keeps up.
 func (p Pool) HealthScore() Int { return Int(p + ".health_score") }
 
+// LastUDPReply is how long ago a member last answered a probe over UDP. It is missing if none ever has.
+func (p Pool) LastUDPReply() Duration { return Duration(p + ".last_udp_reply") }
+
+// UDPSilence is how long no live member has answered over UDP. It is missing unless that is too long.
+func (p Pool) UDPSilence() Duration { return Duration(p + ".udp_silence") }
+
 // Encrypted says whether the agent has a gossip key. As in Consul, it may still send or accept plain text.
 func (p Pool) Encrypted() Flag { return Flag(p + ".encrypted") }
 

@@ -91,6 +91,8 @@ func (p *Pool) Coordinates() map[string]Coordinate {
 
 // NotifyPingComplete implements memberlist.PingDelegate. Members without coordinates send nothing.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
+	d.udp.received()
+
 	if d.coords == nil || len(payload) == 0 {
 		return
 	}

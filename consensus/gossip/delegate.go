@@ -120,6 +120,9 @@ func (d *delegate) memberAlive(n *memberlist.Node) {
 		d.reportMalformed("member", err) // cannot happen: NotifyAlive accepted it
 		return
 	}
+	if d.members.countPeers() == 0 {
+		d.udp.startWaiting()
+	}
 	if dep, contested := d.members.markAlive(c.name, c.addr, c.meta); contested {
 		d.contest(dep)
 	}

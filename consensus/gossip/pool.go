@@ -24,6 +24,7 @@ type Pool struct {
 	announcer  *announcer
 	keyManager *keyManager
 	addrBook   *addressBook
+	udp        udpReplies
 	coords     *coordinates // nil if coordinates are disabled
 
 	bound netip.AddrPort // the transport's address, or the advertised one if the transport reports none

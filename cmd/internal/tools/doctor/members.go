@@ -195,14 +195,14 @@ func evaluateDatacenters(others map[string]api.OtherDatacenter) []Finding {
 
 // gossipFacts describes how well members reach each other.
 type gossipFacts struct {
-	dialled          int     // addresses tried over TCP
-	unreachable      []error // one for each address that did not answer
-	lag              float64 // muster_gossip_strain: from 0 (keeps up with gossip) to 7
-	alive            int     // members
-	udpAnswered      bool    // a UDP ping was answered
-	udpNeverAnswered bool    // no UDP ping was ever answered
-	uptime           time.Duration
-	hasLag           bool // lag is known
+	dialled     int           // addresses tried over TCP
+	unreachable []error       // one for each address that did not answer
+	lag         float64       // muster_gossip_strain: from 0 (keeps up with gossip) to 7
+	alive       int           // members
+	udpAnswered bool          // the agent reports a reply over UDP; agents up to 0.3.0 never do
+	udpReplyAge time.Duration // of the last one
+	udpSilence  time.Duration // 0 unless replies are overdue
+	hasLag      bool          // lag is known
 }
 
 // Limits on the addresses that are dialled, in total and at a time.
@@ -236,18 +236,17 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	if values, err := c.ask.metrics(); err == nil {
 		f.lag, f.hasLag = metricValue(values, "muster_gossip_strain", map[string]string{"pool": "lan"})
 	}
-	if at := c.self.Coord; at != nil {
-		f.udpAnswered = wasMeasured(at)
-		f.udpNeverAnswered = !f.udpAnswered
-	}
-	if f.udpAnswered { // An IPv4-only host cannot reach IPv6 addresses, and need not: other members relay its gossip, or have a second address.
+	f.udpReplyAge, f.udpAnswered = c.stats().Duration(stats.LAN.LastUDPReply())
+	f.udpSilence, _ = c.stats().Duration(stats.LAN.UDPSilence())
+
+	// An IPv4-only host cannot reach IPv6 addresses, and need not: other members relay its gossip, or have a second address.
+	if f.udpAnswered || (c.self.Coord != nil && wasMeasured(c.self.Coord)) {
 		f.dialled -= len(f.unreachable)
 		f.unreachable = slices.DeleteFunc(f.unreachable, func(err error) bool {
 			return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 		})
 		f.dialled += len(f.unreachable)
 	}
-	f.uptime, _ = c.stats().Duration(stats.Uptime) // 0 if unknown, which suppresses the warning about UDP
 	return f.evaluate()
 }
 
@@ -258,8 +257,8 @@ func wasMeasured(at *catalog.Coordinate) bool {
 }
 
 const (
-	initialCoordinateError = 1.5              // error of a network coordinate before the first answered ping
-	pingedAfter            = 30 * time.Second // by then every member of a small cluster has been pinged
+	initialCoordinateError = 1.5             // error of a network coordinate before the first answered ping
+	recentReply            = 5 * time.Second // an older reply does not show that UDP works now
 	highLag                = 3
 )
 
@@ -278,16 +277,20 @@ func (f gossipFacts) evaluate() []Finding {
 			"TCP from this machine does not reach %s", shortList(unreachable))
 	case len(f.unreachable) > 0:
 		return fail("allow TCP and UDP on port 8301, and TCP on port 8300 of servers", "TCP from this machine does not reach %s", shortList(unreachable))
-	case f.alive > 1 && f.udpNeverAnswered && f.uptime > pingedAfter:
-		return warn(udp, "TCP reaches %s of other members, but none has ever answered the agent over UDP", terminal.Count(f.dialled, "port"))
+	case f.udpSilence > 0:
+		return warn(udp, "TCP reaches %s of other members, but none has answered the agent over UDP for %s",
+			terminal.Count(f.dialled, "port"), f.udpSilence)
 	case f.hasLag && f.lag >= highLag:
 		return warn(udp, "TCP reaches %s of other members, but the agent falls behind: gossip lag %.0f (0 is best, 7 worst)", terminal.Count(f.dialled, "port"), f.lag)
 	case f.alive <= 1:
 		return ok("no other member is alive")
 	}
 	text := fmt.Sprintf("TCP reaches %s of other members", terminal.Count(f.dialled, "port"))
-	if f.udpAnswered {
+	switch {
+	case f.udpAnswered && f.udpReplyAge <= recentReply:
 		text += ", and UDP works"
+	case f.udpAnswered:
+		text += fmt.Sprintf(", and the last reply over UDP came %s ago", f.udpReplyAge)
 	}
 	return ok("%s; gossip lag %.0f (0 is best, 7 worst)", text, f.lag)
 }

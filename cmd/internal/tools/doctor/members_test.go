@@ -91,11 +91,15 @@ func TestEvaluateVersions(t *testing.T) {
 
 func TestEvaluateGossip(t *testing.T) {
 	for _, v := range []findingsCase{
-		{"well", gossipFacts{dialled: 3, alive: 3, hasLag: true, udpAnswered: true, uptime: time.Hour}.evaluate(), "ok TCP reaches 3 ports of other members, and UDP works; gossip lag 0 (0 is best, 7 worst)"},
-		{"alone", gossipFacts{alive: 1, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "ok no other member is alive"},
+		{"well", gossipFacts{dialled: 3, alive: 3, hasLag: true, udpAnswered: true}.evaluate(), "ok TCP reaches 3 ports of other members, and UDP works; gossip lag 0 (0 is best, 7 worst)"},
+		{"alone", gossipFacts{alive: 1}.evaluate(), "ok no other member is alive"},
 		{"blocked", gossipFacts{dialled: 3, alive: 3, unreachable: []error{errors.New("s2 gossip (timeout)")}}.evaluate(), "FAIL TCP from this machine does not reach s2 gossip (timeout)"},
-		{"no UDP", gossipFacts{dialled: 3, alive: 3, udpNeverAnswered: true, uptime: time.Hour}.evaluate(), "warn TCP reaches 3 ports of other members, but none has ever answered the agent over UDP"},
-		{"young", gossipFacts{dialled: 1, alive: 2, udpNeverAnswered: true, uptime: time.Second}.evaluate(), "ok TCP reaches 1 port of other members; gossip lag 0 (0 is best, 7 worst)"},
+		{"no UDP", gossipFacts{dialled: 3, alive: 3, udpSilence: time.Minute}.evaluate(), "warn TCP reaches 3 ports of other members, but none has answered the agent over UDP for 1m0s"},
+		{"no UDP any more", gossipFacts{dialled: 3, alive: 3, udpAnswered: true, udpReplyAge: time.Minute, udpSilence: time.Minute}.evaluate(),
+			"warn TCP reaches 3 ports of other members, but none has answered the agent over UDP for 1m0s"},
+		{"a few lost replies", gossipFacts{dialled: 3, alive: 3, udpAnswered: true, udpReplyAge: 9 * time.Second}.evaluate(),
+			"ok TCP reaches 3 ports of other members, and the last reply over UDP came 9s ago; gossip lag 0 (0 is best, 7 worst)"},
+		{"young", gossipFacts{dialled: 1, alive: 2}.evaluate(), "ok TCP reaches 1 port of other members; gossip lag 0 (0 is best, 7 worst)"},
 		{"slow", gossipFacts{dialled: 1, alive: 2, lag: 5, hasLag: true}.evaluate(), "warn TCP reaches 1 port of other members, but the agent falls behind: gossip lag 5 (0 is best, 7 worst)"},
 	} {
 		v.check(t)

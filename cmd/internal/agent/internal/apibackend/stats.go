@@ -357,6 +357,13 @@ func addMembers(out stats.Values, pool stats.Pool, p *gossip.Pool) {
 	out.SetInt(pool.HealthScore(), p.HealthScore())
 	out.SetFlag(pool.Encrypted(), p.Encryption() >= gossip.EncryptionAccepted)
 
+	if age, ok := p.LastUDPReply(); ok {
+		out.SetDuration(pool.LastUDPReply(), age.Round(time.Second))
+	}
+	if silence := p.UDPSilence(); silence > 0 {
+		out.SetDuration(pool.UDPSilence(), silence.Round(time.Second))
+	}
+
 	if err := p.JoinError(); err != nil {
 		out.SetProblem(pool.JoinError(), err, joinCode(err))
 	}
