@@ -413,8 +413,8 @@ func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, cha
 		return fmt.Errorf("%w\nSee `journalctl -u muster`, and run this command again", err)
 	}
 	if err := awaitReady(ctx); err != nil {
-		return fmt.Errorf("the agent runs, but has not reached the cluster: %w\nFirewalls must let port %d through, TCP and UDP, in both directions. `sudo %s doctor` says more",
-			err, cfg.Ports.SerfLAN, s.Name)
+		return fmt.Errorf("the agent runs, but has not reached the cluster: %w\n%s. `sudo %s doctor` says more",
+			err, firewallAdvice(cfg.Server, cfg.Ports), s.Name)
 	}
 	fmt.Fprintln(h.out, "The agent runs.")
 	return nil
