@@ -16,6 +16,8 @@ const (
 	// dialPenalty is how long a server is not dialed after a failed dial. Otherwise requests that queue for the
 	// connection would each wait for a timeout in turn.
 	dialPenalty = 250 * time.Millisecond
+	// failureMemory is how long a failed dial is kept. A follower without a feed tries all servers in less time.
+	failureMemory = time.Minute
 	// clientIdle is how long an unused connection is kept. It is less than serverIdle. Beyond that, its pings would
 	// cost more than a new connection.
 	clientIdle = 15 * time.Second
@@ -110,7 +112,7 @@ func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, erro
 		err = fmt.Errorf("connect to server %s: %w", addr, err)
 		if ctx.Err() == nil { // the caller did not cancel, so it is the server's fault
 			now := time.Now()
-			maps.DeleteFunc(l.failed, func(_ string, r dialFailure) bool { return now.Sub(r.at) >= dialPenalty }) // bounds the map as addresses change
+			maps.DeleteFunc(l.failed, func(_ string, r dialFailure) bool { return now.Sub(r.at) >= failureMemory }) // bounds the map as addresses change
 			l.failed[dc+"\x00"+addr] = dialFailure{err, now}
 		}
 		return nil, err
@@ -119,6 +121,7 @@ func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, erro
 		c.Close()
 		return nil, net.ErrClosed
 	}
+	delete(l.failed, dc+"\x00"+addr)
 	k := &pooledConn{Conn: c, pool: l}
 	l.open[k] = struct{}{}
 	return k, nil
@@ -131,14 +134,23 @@ func (l *connPool) beginDial(dc, addr string) error {
 	if l.closed {
 		return net.ErrClosed
 	}
-	if r, ok := l.failed[dc+"\x00"+addr]; ok {
-		if time.Since(r.at) < dialPenalty {
-			return r.err
-		}
-		delete(l.failed, dc+"\x00"+addr)
+	if r, ok := l.failed[dc+"\x00"+addr]; ok && time.Since(r.at) < dialPenalty {
+		return r.err
 	}
 	l.dials.Add(1)
 	return nil
+}
+
+// lastTimeout returns the error of the last dial to a server if that has lately run out of time, and otherwise nil.
+func (l *connPool) lastTimeout(dc, addr string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	last := l.failed[dc+"\x00"+addr]
+	if !isTimeout(last.err) || time.Since(last.at) >= failureMemory {
+		return nil
+	}
+	return last.err
 }
 
 // close closes every connection.

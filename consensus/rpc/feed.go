@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,6 +138,10 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	req.Header.Set("Upgrade", feedProtocol)
 	req.Header.Set(pullHeader, "1")
 	resp, err := c.f.conns.forFeeds(src.dc).RoundTrip(req)
+	if err != nil && ctx.Err() != nil {
+		// The feed gives up just before its dial does, and so does not learn whether TCP or TLS hangs. The dial before tells.
+		return nil, cmp.Or(c.f.conns.lastTimeout(src.dc, addr), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -279,14 +284,17 @@ func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, s
 		if n > 0 {
 			c.f.cfg.Metrics.Retried("feed")
 		}
-		var opened *feed
-		if opened, err = c.open(ctx, src, addr, dc, since, copied); err == nil {
+		opened, failed := c.open(ctx, src, addr, dc, since, copied)
+		if failed == nil {
 			c.mu.Lock()
 			c.followed[dc] = opened
 			c.mu.Unlock()
 			return opened, nil
 		}
-		c.noteFailure(ctx, err)
+		if n == 0 || !IsUnreachable(failed) { // a server that is down must not hide what is wrong with the others
+			err = failed
+		}
+		c.noteFailure(ctx, failed)
 		if !src.viaPeer { // a peer that lacks the remote feed is still healthy
 			c.f.balancer.fail(addr)
 		}

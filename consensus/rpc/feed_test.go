@@ -2,9 +2,11 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -341,4 +343,32 @@ func TestFollowerThatCannotReply(t *testing.T) {
 	if _, err := view.Greet(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("%s: %v", resp.Status, err)
 	}
+}
+
+// A follower that gives up before its dials do still learns where they hang, also beside a server that is down.
+func TestFeedNamesWhatHangs(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		hangs := errors.New("the handshake hangs")
+		f := c.agent(nil, func(cfg *ForwarderConfig) {
+			cfg.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+				if addr == c.nodes[0].addr {
+					return nil, &net.OpError{Op: "dial", Err: errors.New("refused")}
+				}
+
+				<-ctx.Done()
+				time.Sleep(time.Millisecond)
+				return nil, errors.Join(hangs, ctx.Err())
+			}
+		})
+
+		for attempt := range 4 {
+			if _, err := f.Feed(t.Context(), "", 0, false); attempt > 0 && !errors.Is(err, hangs) {
+				t.Errorf("attempt %d: %v, want %v", attempt, err, hangs)
+			}
+			time.Sleep(time.Second)
+		}
+		if f.FeedRejected() {
+			t.Error("a bad network counts as a rejection")
+		}
+	})
 }

@@ -39,11 +39,16 @@ func isOutage(err error) bool {
 	if status, is := errors.AsType[*StatusError](err); is {
 		return status.Code == http.StatusServiceUnavailable // the server has checked the credentials before
 	}
-	if op, is := errors.AsType[*net.OpError](err); is && op.Op == "dial" {
-		return true
-	}
-	if failure, is := errors.AsType[net.Error](err); is && failure.Timeout() {
-		return true
-	}
-	return errors.Is(err, errSlow)
+	return IsUnreachable(err) || isTimeout(err) || errors.Is(err, errSlow)
+}
+
+// IsUnreachable reports whether an error says that no TCP connection to a server came about.
+func IsUnreachable(err error) bool {
+	op, is := errors.AsType[*net.OpError](err)
+	return is && op.Op == "dial"
+}
+
+func isTimeout(err error) bool {
+	failure, is := errors.AsType[net.Error](err)
+	return is && failure.Timeout()
 }

@@ -142,7 +142,11 @@ func (m *Mux) serve(raw net.Conn) {
 func (m *Mux) route(c *conn) {
 	proto, err := m.admit(c)
 	if err != nil {
-		if m.ctx.Err() == nil && !errors.Is(err, errSilent) {
+		switch {
+		case m.ctx.Err() != nil, errors.Is(err, errSilent):
+		case errors.Is(err, ErrHandshakeHangs):
+			m.logRefusal("TCP connects, but the TLS handshake hangs", "remote", c.RemoteAddr(), "next", HangAdvice)
+		default:
 			m.logRefusal("connection refused", "remote", c.RemoteAddr(), "reason", err)
 		}
 		c.abort()
@@ -270,11 +274,24 @@ func (m *Mux) readProto(c *conn) (byte, error) {
 // ErrHandshake is wrapped by the error of a failed TLS handshake, together with its cause.
 var ErrHandshake = errors.New("TLS handshake")
 
+// ErrHandshakeHangs is wrapped, beside [ErrHandshake], by the error of a handshake that has run out of time. A peer that
+// dislikes a certificate says so at once. But the handshake has the first large packets of a connection, so it is where
+// a tunnel that drops them shows.
+var ErrHandshakeHangs = errors.New("it hangs although TCP connects, so check the MTU")
+
+// HangAdvice says what to do about [ErrHandshakeHangs].
+const HangAdvice = "check the MTU between the two hosts: a tunnel may drop large packets. Otherwise one of them is frozen or overloaded"
+
 // handshake performs a client or server TLS handshake with a timeout.
 func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := c.HandshakeContext(ctx); err != nil {
+
+	err := c.HandshakeContext(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: %w (%w)", ErrHandshake, ErrHandshakeHangs, err)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrHandshake, err)
 	}
 	return nil

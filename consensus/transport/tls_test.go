@@ -374,7 +374,7 @@ func TestHungHandshakes(t *testing.T) {
 			}
 		}
 		synctest.Wait() // the timeout closes the connection before the refusal is logged
-		if !strings.Contains(log.String(), "TLS handshake") {
+		if got := log.String(); !strings.Contains(got, "MTU") || strings.Contains(got, "refused") {
 			t.Errorf("log: %s", log)
 		}
 	})
@@ -415,6 +415,7 @@ func TestDialUnresponsiveServer(t *testing.T) {
 	}{
 		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(addr, 0); return err }, context.DeadlineExceeded},
 		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(addr, 50*time.Millisecond); return err }, context.DeadlineExceeded},
+		{"a hang has a name", Config{}, func(d *Dialer) error { _, err := d.Dial(addr, 50*time.Millisecond); return err }, ErrHandshakeHangs},
 		{"the caller's end", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
 			ctx, cancel := context.WithCancel(context.Background())
 			time.AfterFunc(50*time.Millisecond, cancel)
