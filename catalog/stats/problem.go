@@ -22,6 +22,8 @@ const (
 	OtherServerName Code = "other_server_name" // the server's certificate is for another domain or datacenter
 	HandshakeCutOff Code = "handshake_cut_off" // the server has ended the connection within the TLS handshake
 	CutOff          Code = "cut_off"           // the server has ended the connection at another time
+	Unreachable     Code = "unreachable"       // TCP does not connect
+	HandshakeHangs  Code = "handshake_hangs"   // TCP connects, and the TLS handshake runs out of time
 )
 
 // The codes of [NotListeningOn].

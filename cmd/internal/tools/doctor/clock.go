@@ -143,6 +143,10 @@ func checkClock(ctx context.Context, c *agentInfo) []Finding {
 // leaderClock reads the Date header of a request that only the leader answers. The header has a resolution of one
 // second.
 func leaderClock(ctx context.Context, c *agentInfo) *offsetRange {
+	if c.reachesNoServer() {
+		return nil
+	}
+
 	sent := time.Now()
 	answer, err := c.Agent.Raw(ctx, "/v1/operator/raft/configuration", url.Values{}, 1<<20)
 	if err != nil {

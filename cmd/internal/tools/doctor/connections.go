@@ -12,6 +12,7 @@ import (
 type connectionFacts struct {
 	join      stats.Problem
 	feed      stats.Problem
+	badPath   []Finding // how the network causes the feed's error, if it does
 	usesTLS   bool
 	inCluster bool // the agent has found its cluster, although its join fails
 }
@@ -22,6 +23,7 @@ func checkConnections(_ context.Context, c *agentInfo) []Finding {
 	f := connectionFacts{
 		join:    withCode(info.Problem(stats.LAN.JoinError())),
 		feed:    withCode(info.Problem(stats.FeedError)),
+		badPath: evaluateServerPath(info),
 		usesTLS: info.Has(stats.TLSGroup),
 	}
 
@@ -75,6 +77,10 @@ func (f connectionFacts) evaluate() []Finding {
 		return found
 	}
 
+	if f.badPath != nil && f.join.Code != stats.NameTaken { // a join may fail on the same path
+		return f.badPath
+	}
+
 	var out []Finding
 	if f.join.Text != "" {
 		if !f.inCluster || f.join.Code == stats.NameTaken {
@@ -86,7 +92,7 @@ func (f connectionFacts) evaluate() []Finding {
 	}
 
 	if f.feed.Text != "" {
-		out = append(out, warn("check that the servers run, and can be reached on port 8300",
+		out = append(out, warn("check that the servers run, and can be reached on port 8300. If TCP connects and nothing arrives, check the MTU",
 			"no server sends it the catalog: %s", f.feed.Text)...)
 	}
 

@@ -83,16 +83,16 @@ var allChecks = []check{
 	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
 	{name: "reload", needs: []precondition{needsAgent}, diagnose: checkReload},
 	{name: "address", diagnose: checkAddress},
-	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkCatalog},
+	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer, needsServers}, diagnose: checkCatalog},
 	{name: "connections", needs: []precondition{needsAgent, needsAddress}, diagnose: checkConnections},
 	{name: "callers", needs: []precondition{needsAgent}, diagnose: checkCallers},
 	{name: "storage", needs: []precondition{needsAgent, needsAddress}, diagnose: checkStorage},
 	{name: "services", needs: []precondition{needsAgent}, diagnose: checkServices},
-	{name: "holds", diagnose: checkHolds},
+	{name: "holds", needs: []precondition{needsServers}, diagnose: checkHolds},
 	{name: "sources", needs: []precondition{needsAgent}, diagnose: checkSources},
 	{name: "checks", needs: []precondition{needsAgent}, diagnose: checkHealthChecks},
-	{name: "names", needs: []precondition{needsAgent, needsAddress}, diagnose: checkNames},
-	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer}, diagnose: checkQuorum},
+	{name: "names", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkNames},
+	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer, needsServers}, diagnose: checkQuorum},
 	{name: "members", needs: []precondition{needsAgent, needsAddress}, diagnose: checkMembers},
 	{name: "histories", needs: []precondition{needsAgent, needsAddress}, diagnose: checkLineages},
 	{name: "copies", needs: []precondition{needsAgent}, diagnose: checkCopies},
@@ -101,12 +101,12 @@ var allChecks = []check{
 	{name: "ports", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkPorts},
 	{name: "listeners", diagnose: checkListeners},
 	{name: "gossip", needs: []precondition{needsAgent, needsAddress, needsLocalAgent}, diagnose: checkGossip},
-	{name: "keyring", needs: []precondition{needsAgent, needsAddress}, diagnose: checkKeyring},
+	{name: "keyring", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkKeyring},
 	{name: "tokens", diagnose: checkTokens},
-	{name: "replication", diagnose: checkReplication},
+	{name: "replication", needs: []precondition{needsServers}, diagnose: checkReplication},
 	{name: "certificates", needs: []precondition{needsSettings}, diagnose: checkCertificates},
 	{name: "clock", diagnose: checkClock},
-	{name: "dnssec", needs: []precondition{needsAgent, needsAddress}, diagnose: checkDNSSEC},
+	{name: "dnssec", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkDNSSEC},
 	{name: "resolver", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: checkResolver},
 	{name: "recursors", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkRecursors},
 	{name: "secondaries", needs: []precondition{needsAgent, needsAddress}, diagnose: checkSecondaries},
@@ -167,6 +167,9 @@ func runChecks(ctx context.Context, c *agentInfo, checks []check) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	c.ask = newQuestions(ctx, c.Agent)
+	if c.reachesNoServer() {
+		c.ask.skipServers()
+	}
 
 	results := make([]chan []Finding, len(checks))
 	for i, k := range checks {

@@ -27,6 +27,10 @@ func checkMembers(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
+	if c.reachesNoServer() {
+		members = withoutNoServerTag(members, c.self.Config.NodeName)
+	}
+
 	var answering []string
 	if c.local {
 		answering = answeringFailed(ctx, members)
@@ -227,7 +231,7 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 			continue
 		}
 		addresses = append(addresses, address{m.Name + " gossip", gossipAddress(m)})
-		if isServer(m) {
+		if isServer(m) && !c.reachesNoServer() {
 			addresses = append(addresses, address{m.Name + " server port", net.JoinHostPort(m.Addr, m.Tags["port"])})
 		}
 	}

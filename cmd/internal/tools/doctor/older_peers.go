@@ -18,6 +18,8 @@ var olderTexts = []struct {
 	{"the certificate is not that of", stats.OtherServerName},
 	{"TLS handshake: EOF", stats.HandshakeCutOff},
 	{"TLS handshake: read", stats.HandshakeCutOff},
+	{"TLS handshake: context deadline exceeded", stats.HandshakeHangs},
+	{"dial tcp", stats.Unreachable},
 	{"connection reset", stats.CutOff},
 	{"EOF", stats.CutOff},
 }

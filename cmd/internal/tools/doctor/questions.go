@@ -38,3 +38,9 @@ func newQuestions(ctx context.Context, agent *client.Client) questions {
 		}),
 	}
 }
+
+// skipServers makes the questions that need a server fail at once.
+func (q *questions) skipServers() {
+	q.nodes = func() ([]api.Node, error) { return nil, errNoServer }
+	q.serverHealth = func() (*api.AutopilotHealth, error) { return nil, errNoServer }
+}

@@ -11,6 +11,7 @@ import (
 	"muster/cmd/internal/bridges"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 	"muster/consensus/transport"
 )
 
@@ -32,6 +33,10 @@ func feedCode(err error) stats.Code {
 	switch {
 	case errors.Is(err, certs.ErrOtherName):
 		return stats.OtherServerName
+	case rpc.IsUnreachable(err):
+		return stats.Unreachable
+	case errors.Is(err, transport.ErrHandshakeHangs):
+		return stats.HandshakeHangs
 	case errors.Is(err, transport.ErrHandshake) && (isCutOff(err) || isFailedRead(err)):
 		return stats.HandshakeCutOff
 	case isCutOff(err):

@@ -33,6 +33,8 @@ func TestErrorCodes(t *testing.T) {
 		{"nobody answers", joinCode, syscall.ECONNREFUSED, stats.Other},
 
 		{"another domain", feedCode, inHandshake(certs.ErrOtherName), stats.OtherServerName},
+		{"a closed port", feedCode, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, stats.Unreachable},
+		{"lost large packets", feedCode, inHandshake(transport.ErrHandshakeHangs), stats.HandshakeHangs},
 		{"a closed handshake", feedCode, inHandshake(io.EOF), stats.HandshakeCutOff},
 		{"a reset handshake", feedCode, inHandshake(reset), stats.HandshakeCutOff},
 		{"a refused certificate", feedCode, inHandshake(alert), stats.Other},
