@@ -3,7 +3,7 @@
 import { retryDelay, get, sleep } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, time } from "./dom.js";
-import { duration, memberStatus } from "./health.js";
+import { duration, memberStatus, notReporting } from "./health.js";
 import { sourceTable } from "./sources.js";
 
 const pollMs = 3000; // ms between two polls; these values have no blocking query
@@ -90,7 +90,7 @@ function show(app, self, raft, health, members, sources) {
       serverCard(servers, health),
       !datacenter && card("Catalog index", catalog.index, `on this agent, ${self.Config.NodeName}`),
       !datacenter && card("Catalog age", duration(catalog.age), "since this agent's catalog was last current", catalog.ready === "true" && !app.freshness.stale ? "passing" : "warning"),
-      !datacenter && card("Members", lan.alive, `alive; ${lan.failed} failed, ${lan.left} left`, lan.failed === "0" ? "passing" : "critical")),
+      !datacenter && memberCard(lan, notReporting(members))),
     h("h2", null, "Raft peers"),
     table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Last index", "wide"], ["Behind", "wide"], ["Version", "wide"]], servers.map((s) => [
       h("a", { href: app.link("nodes", s.Node) }, s.Node), healthBadge(s), roleOf(s), s.Address, duration(s.byLeader?.LastContact),
@@ -106,6 +106,15 @@ function show(app, self, raft, health, members, sources) {
       ["Raft state", own.state], ["Term", own.term], ["Commit index", own.commit_index], ["Applied index", own.applied_index], ["Last snapshot", own.last_snapshot_index],
       ["Disk stalled", own.disk_stalled], ["Datacenters", consul.known_datacenters], ["Uptime", runtime.uptime], ["Go", runtime.version]]),
   ];
+}
+
+// memberCard counts the members, and names the first few of those that reach no server.
+function memberCard({ alive, failed, left }, silent) {
+  const counts = `${failed} failed, ${left} left`;
+  if (silent.length === 0) return card("Members", alive, `alive; ${counts}`, failed === "0" ? "passing" : "critical");
+
+  const names = silent.slice(0, 3).join(", ") + (silent.length > 3 ? ", …" : "");
+  return card("Members", alive, `alive; ${silent.length} not reporting (${names}), ${counts}`, failed === "0" ? "warning" : "critical");
 }
 
 // serverCard shows how many servers are alive, and what that means for writes.

@@ -58,6 +58,17 @@ export function dnsNote(considered) {
 // memberStatus returns the status of a member of gossip as a word.
 export function memberStatus(member) { return ["none", "alive", "leaving", "left", "failed"][member.Status] ?? "unknown"; }
 
+// isNotReporting reports whether a node's check serfHealth, which may be missing, says that its agent is alive and reaches
+// no server. Such a check passes. Its text is fixed, in catalog/health/condition.go.
+export function isNotReporting(serfHealth) {
+  return serfHealth?.Output?.startsWith("Agent alive, but cannot reach a server") ?? false;
+}
+
+// notReporting returns the names of the live members that say in gossip that they reach no server.
+export function notReporting(members) {
+  return members.filter((m) => memberStatus(m) === "alive" && m.Tags["no-server"]).map((m) => m.Name).sort();
+}
+
 // hotspots returns up to three [node, count] of the nodes that have three or more of the critical instances, and at least a
 // tenth of them. It also returns the number of all critical instances.
 export function hotspots(instances) {

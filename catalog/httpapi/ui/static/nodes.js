@@ -4,7 +4,7 @@ import { follow, get, noResults } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
+import { address, byUrgency, isNotReporting, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -41,9 +41,10 @@ class Peers {
   #app;
   close() { this.#stop.abort(); this.refresh.stop(); }
 
-  // state returns the gossip status of a node's agent, "no agent" or "unknown".
+  // state returns the gossip status of a node's agent, "not reporting", "no agent" or "unknown".
   state(node) {
     const member = this.members.get(node.toLowerCase()), { catalog, freshness } = this.#app;
+    if (!freshness.stale && isNotReporting(catalog.nodes.get(node.toLowerCase())?.checks.get("serfHealth"))) return "not reporting";
     if (member) return memberStatus(member);
     if (!catalog.hasAgent(node)) return "no agent";
     if (!datacenter || freshness.stale) return "unknown";
@@ -59,12 +60,15 @@ class Peers {
 }
 
 // nodeHealth returns a node's status and the number of its critical instances. The status is that of its own checks,
-// but at least a warning if an instance is critical.
+// but at least a warning if an instance is critical or the agent is not reporting.
 function nodeHealth(node) {
   const causes = causesOn(node.checks.values()), own = causes.get("");
   const failing = [...node.instances.keys()].map((id) => worse(own, causes.get(id))).filter((c) => c && statusOf(c) === "critical").length;
-  return { status: worst([own ? statusOf(own) : "passing", failing ? "warning" : "passing"]), failing };
+  const warns = failing > 0 || isNotReporting(node.checks.get("serfHealth"));
+  return { status: worst([own ? statusOf(own) : "passing", warns ? "warning" : "passing"]), failing };
 }
+
+const agentBadge = (state) => badge(state === "not reporting" ? "warning" : state, state);
 
 const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || byUrgency(a, b);
 
@@ -72,7 +76,7 @@ export function nodesPage(app, route) {
   const list = new List({
     label: "Nodes", empty: "No node matches.", key: (n) => n.name,
     columns: [{ title: "Node" }, { title: "Address", class: "wide" }, { title: "Agent", class: "status agent" }, { title: "Round trip", class: "number wide" }, { title: "Instances", class: "number instances" }],
-    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, badge(n.state), n.self ? "this agent" : milliseconds(n.rtt), n.failing ? h("span", { class: "bad" }, `${n.failing} of ${n.instances} critical`) : String(n.instances)],
+    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, agentBadge(n.state), n.self ? "this agent" : milliseconds(n.rtt), n.failing ? h("span", { class: "bad" }, `${n.failing} of ${n.instances} critical`) : String(n.instances)],
   });
   const tools = toolbar(app, route, { placeholder: "name or address", failing: "Failing only", change: () => show() },
     h("label", null, "Sort by ", h("select", { id: "sort", change: () => show() }, h("option", { value: "status" }, "status"), h("option", { value: "rtt" }, "round trip"))));
@@ -123,7 +127,7 @@ export function nodePage(app, route) {
         health?.failing > 0 && h("span", { class: "bad" }, `${health.failing} of ${instances.length} instances are critical`)),
       !node && h("p", { class: "empty" }, noResults(`Node ${name} does not exist, or no longer.`)),
       node && [
-        facts([["Address", node.row.Address], ["Agent", badge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
+        facts([["Address", node.row.Address], ["Agent", agentBadge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
           ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster], ["ID", node.row.ID],
           ...Object.entries(node.row.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])]),
         h("h2", null, "Node checks"), checkList(app, checks, known),

@@ -86,3 +86,14 @@ for (const [considered, want] of [
   [{ Status: "warning", Verdict: "not-passing" }, "not in DNS"], [{ Status: "passing", Verdict: "not-reporting" }, "not in DNS"],
   [{ Status: "passing", Verdict: "late", Late: true }, "late, not in DNS"], [{ Status: "passing", Verdict: "answered", Late: true }, "late"],
 ]) assert.equal(dnsNote(considered)?.short, want);
+
+const { isNotReporting, notReporting } = await import(pathToFileURL(process.argv[2]));
+
+assert.equal(isNotReporting({ Output: "Agent alive, but cannot reach a server: the status of its checks may be outdated" }), true);
+assert.equal(isNotReporting({ Output: "Agent alive and reachable" }), false);
+assert.equal(isNotReporting(undefined), false);
+assert.deepEqual(notReporting([
+  { Name: "well", Status: 1, Tags: {} },
+  { Name: "cut-off", Status: 1, Tags: { "no-server": "1" } },
+  { Name: "failed", Status: 4, Tags: { "no-server": "1" } },
+]), ["cut-off"]);
