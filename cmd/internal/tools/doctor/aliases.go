@@ -56,7 +56,7 @@ func BareAliases(ctx context.Context, agent *client.Client, resolves func(contex
 
 // checkBareAliases is BareAliases for the machine's resolver.
 func checkBareAliases(ctx context.Context, c *agentInfo) []Finding {
-	if c.self == nil || len(c.settings.DNSAddrs) == 0 {
+	if c.self == nil || len(c.settings.DNSAddrs) == 0 || c.reachesNoServer() {
 		return nil
 	}
 
