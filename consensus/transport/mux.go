@@ -243,7 +243,7 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 		return 0, errors.New("it uses TLS, but this agent has no certificate")
 	}
 	secure := tls.Server(c.raw, config)
-	if err := handshake(m.ctx, secure, m.cfg.HandshakeTimeout); err != nil {
+	if err := m.acceptHandshake(secure); err != nil {
 		return 0, err
 	}
 	if err := c.secure(secure); err != nil {
@@ -258,6 +258,21 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 		}
 	}
 	return proto, nil
+}
+
+// longHandshake is less than the time for which a client waits for a connection.
+const longHandshake = 500 * time.Millisecond
+
+// acceptHandshake performs the server's side of a handshake. A client gives up sooner than the server, so here a hang
+// mostly looks like a peer that waits for a while and then closes the connection.
+func (m *Mux) acceptHandshake(c *tls.Conn) error {
+	began := time.Now()
+
+	err := handshake(m.ctx, c, m.cfg.HandshakeTimeout)
+	if errors.Is(err, io.EOF) && time.Since(began) >= longHandshake {
+		return fmt.Errorf("%w: %w", err, ErrHandshakeHangs)
+	}
+	return err
 }
 
 // readProto reads the protocol byte.

@@ -500,3 +500,23 @@ func (c *countingConn) Write(b []byte) (int, error) {
 	c.writes++
 	return c.Conn.Write(b)
 }
+
+func TestPeerThatGivesUpAHandshake(t *testing.T) {
+	for patience, want := range map[time.Duration]string{time.Millisecond: "connection refused", time.Second: "MTU"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := certDir{t, t.TempDir()}
+			s.authority("ca")
+			s.issue("ca", "server", certs.RoleServer, "dc1", time.Hour)
+			_, log, connect := startOnPipes(t, Config{TLS: s.store("server", verifyAll)})
+
+			c := connect(ProtoTLS)
+			time.Sleep(patience)
+			c.Close()
+			synctest.Wait()
+
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("after %v, the log lacks %q: %s", patience, want, log)
+			}
+		})
+	}
+}
