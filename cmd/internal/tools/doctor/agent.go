@@ -204,7 +204,8 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 		why, _, _ := strings.Cut(refusal.Message, ". ")
 		return fail("give doctor a token with agent:read, in -token-file or MUSTER_HTTP_TOKEN. On an enrolled host, sudo does that", "it runs, but refuses the request: %s", why)
 	} else if is && refusal.Code == api.TokenUnchecked {
-		return fail("see its log, and check that it reaches a leader on port 8300. If `muster host list` on a server shows this host as revoked, enroll it again",
+		return fail("see its log, and check that it reaches a leader on port 8300. A server must also accept TCP on that port. "+
+			"If `muster host list` on a server shows this host as revoked, enroll it again",
 			"it runs, but cannot check the token: %s", refusal.Message)
 	}
 	unreachable, isThat := errors.AsType[*client.UnreachableError](agentErr)
