@@ -97,7 +97,7 @@ func TestDialFailureIsShared(t *testing.T) {
 		if _, err := l.connect(t.Context(), "", "10.0.0.2:8300"); err == nil || dials != 4 {
 			t.Errorf("a dial that was called off counts against the server: %d dials, %v", dials, err)
 		}
-		time.Sleep(dialPenalty)
+		time.Sleep(failureMemory)
 		if _, err := l.connect(t.Context(), "", "10.0.0.3:8300"); err == nil || len(l.failed) != 1 {
 			t.Errorf("%d refusals are kept, %v", len(l.failed), err)
 		}
