@@ -11,7 +11,7 @@ import (
 func (h *host) errOtherCluster() error {
 	return fmt.Errorf("the invitation is from another cluster than this host's, and nothing was changed. Keep %s.\n"+
 		"`muster init` on a rebuilt server founds a second cluster. `sudo muster members` on each side shows which one has your hosts.\n"+
-		"See \"A rebuilt server has founded a second cluster\" in runbook.md", h.data.Name())
+		"See \"A rebuilt server has founded a second cluster\" in fix/runbook.md", h.data.Name())
 }
 
 // errUnknownCA is for an invitation that no server has shown to be from another cluster.

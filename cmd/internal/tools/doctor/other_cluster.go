@@ -13,7 +13,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-const seeSecondCluster = `see "A rebuilt server has founded a second cluster" in runbook.md`
+const seeSecondCluster = `see "A rebuilt server has founded a second cluster" in fix/runbook.md`
 
 // ofOtherCluster marks a member whose gossip key differs because its CA does too. Only doctor finds that out.
 const ofOtherCluster gossip.Mismatch = "it belongs to another cluster, with its own CA"
