@@ -32,6 +32,14 @@ func withCode(p stats.Problem) stats.Problem {
 	return p
 }
 
+// withPathCode is withCode for the error of a feed. 0.3.0 sends codes, but has none for a dial that fails or hangs.
+func withPathCode(p stats.Problem) stats.Problem {
+	if p.Code == stats.Other && strings.Contains(p.Text, "connect to server") {
+		p.Code = ""
+	}
+	return withCode(p)
+}
+
 func codeByText(text string) stats.Code {
 	if why := gossip.MismatchIn(text); why != "" {
 		return stats.Code(why)

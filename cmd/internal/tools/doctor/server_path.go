@@ -45,7 +45,7 @@ func evaluateServerPath(info stats.Values) []Finding {
 		return nil
 	}
 
-	feed := withCode(info.Problem(stats.FeedError))
+	feed := withPathCode(info.Problem(stats.FeedError))
 	cause := strings.ReplaceAll(feed.Text, "\n", ": ")
 
 	switch feed.Code {

@@ -25,12 +25,17 @@ func TestEvaluateServerPath(t *testing.T) {
 	restarted := withoutFeed(stats.Unreachable, 0)
 	restarted.SetFlag(stats.FromDisk, true)
 
+	released := withoutFeed(stats.Other, time.Minute)
+	released.SetProblem(stats.FeedError, errors.New("connect to server s1: dial tcp: refused"), stats.Other)
+
 	for _, v := range []findingsCase{
 		{"no agent", evaluateServerPath(nil), ""},
 		{"a change of servers", evaluateServerPath(withoutFeed(stats.Unreachable, time.Second)), ""},
 		{"servers that answer", evaluateServerPath(withoutFeed(stats.Other, time.Minute)), ""},
 		{"a closed port", evaluateServerPath(restarted),
 			"FAIL TCP from the agent does not reach the servers, so writes fail and answers come from the copy on disk (no feed: timeout)"},
+		{"an agent of 0.3.0", evaluateServerPath(released),
+			"FAIL TCP from the agent does not reach the servers, so writes fail and answers are 1m0s old (connect to server s1: dial tcp: refused)"},
 		{"lost large packets", evaluateServerPath(withoutFeed(stats.HandshakeHangs, time.Minute)),
 			"FAIL TCP connects to the servers, but TLS hangs, so writes fail and answers are 1m0s old (no feed: timeout)"},
 	} {
