@@ -179,6 +179,7 @@ func (v checkState) output(result Result, t thresholds, limit int) string {
 }
 
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
+// `muster ready` recognizes a failed probe by this note.
 func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
 	switch {
 	case v.unconfirmed():

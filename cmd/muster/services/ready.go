@@ -55,11 +55,12 @@ func ready(c *cli.Context, agent *client.Client) error {
 		agentReady = agent.ReadyWithCurrentSettings
 	}
 
+	probes := newProbeWatch(limit)
 	return keepTrying(c.Context, limit, func(ctx context.Context) error {
 		if err := agentReady(ctx); err != nil || id == "" {
 			return err
 		}
-		return instanceReady(ctx, agent, id)
+		return instanceReady(ctx, agent, id, probes)
 	})
 }
 
@@ -94,7 +95,7 @@ func hasStatus(err error, status int) bool {
 }
 
 // instanceReady returns why an instance of the agent is not healthy in the agent's DNS, or nil.
-func instanceReady(ctx context.Context, agent *client.Client, id string) error {
+func instanceReady(ctx context.Context, agent *client.Client, id string, probes *probeWatch) error {
 	own, err := agent.AgentService(ctx, id)
 	if hasStatus(err, http.StatusNotFound) {
 		return fmt.Errorf("this agent has no instance with the ID %q. A new service file needs `muster reload`", id)
@@ -103,14 +104,25 @@ func instanceReady(ctx context.Context, agent *client.Client, id string) error {
 		return err
 	}
 
+	// This comes before the results are read, so that they include the probes that it has seen.
+	standings, err := agent.AgentStandings(ctx, "")
+	if err != nil {
+		return err
+	}
+	pending := probes.pending(own.ID, standings)
+
 	// The agent's own results come first. Just after a registration, DNS still has those of the former version.
 	checks, err := agent.AgentChecks(ctx, client.Query{})
 	if err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(checks)) {
-		if k := checks[key]; k.ServiceID == own.ID && k.Status == "critical" {
+		switch k := checks[key]; {
+		case k.ServiceID != own.ID:
+		case k.Status == "critical":
 			return fmt.Errorf("%s is not ready: %s", id, failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes)))
+		case failedProbe.MatchString(k.Output):
+			return fmt.Errorf("%s is not ready: %s", id, failureText(k.CheckID, "failing", k.Output))
 		}
 	}
 
@@ -120,6 +132,10 @@ func instanceReady(ctx context.Context, agent *client.Client, id string) error {
 	}
 	if why := whyNotInDNS(own, e); why != "" {
 		return fmt.Errorf("%s is not ready: %s", id, why)
+	}
+
+	if pending != "" {
+		return fmt.Errorf("%s is not ready: check %q has given no new result yet", id, pending)
 	}
 	return nil
 }
@@ -136,14 +152,32 @@ func whyNotInDNS(own *api.AgentService, e *api.Explanation) string {
 		return inDatacenter && c.ID == own.ID && catalog.EqualFold(c.Node, e.Agent.Node)
 	})
 	switch {
-	case i >= 0 && name.Considered[i].Port == own.Port:
+	case i >= 0 && whyOutdated(own, &name.Considered[i]) == "":
 		return whyUnfit(&name.Considered[i])
 	case len(name.Refused) > 0:
 		return strings.Join(name.Refused, "; ")
 	case i >= 0:
-		return fmt.Sprintf("DNS still has its former port %d", name.Considered[i].Port)
+		return whyOutdated(own, &name.Considered[i])
 	}
 	return fmt.Sprintf("the agent has it, but DNS does not (%s). `muster doctor` says more", answerSummary(e))
+}
+
+// whyOutdated returns "" unless DNS has a former version of the instance. The agent itself takes a former address out.
+func whyOutdated(own *api.AgentService, c *api.ExplainedInstance) string {
+	if c.Port != own.Port {
+		return fmt.Sprintf("DNS still has its former port %d", c.Port)
+	}
+	if own.EnableTagOverride { // the catalog decides on the tags
+		return ""
+	}
+
+	for _, tag := range own.Tags {
+		byRule := slices.ContainsFunc(c.TagChecks, func(k api.ExplainedTagCheck) bool { return k.Tag == tag })
+		if !byRule && !slices.Contains(c.Tags, tag) {
+			return fmt.Sprintf("DNS does not have its tag %q yet", tag)
+		}
+	}
+	return ""
 }
 
 // whyUnfit returns "" for an instance that DNS gives out when its turn comes.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
@@ -18,6 +19,7 @@ func TestReadyForAnInstance(t *testing.T) {
 	const (
 		service = "GET /v1/agent/service/web-1"
 		checks  = "GET /v1/agent/checks"
+		probes  = "GET /v1/agent/checks/standing"
 		dns     = "GET /v1/dns/explain?name=web&tcp=&type=SRV"
 	)
 	// with returns an explanation with the healthy instance. The fields replace those of that instance.
@@ -40,6 +42,11 @@ func TestReadyForAnInstance(t *testing.T) {
 		{"the same ID on another node", dns, with(`"In": true, "Node": "n2"`), "DNS does not"},
 		{"the same ID in another datacenter", dns, with(`"In": true, "Datacenter": "dc2"`), "DNS does not"},
 		{"the former version", dns, with(`"In": true, "Port": 79`), "former port 79"},
+		{"a new tag", service, `200 {"ID": "web-1", "Service": "web", "Port": 80, "Tags": ["v2"]}`, `its tag "v2"`},
+		{"overridden tags", service, `200 {"ID": "web-1", "Service": "web", "Port": 80, "Tags": ["v2"], "EnableTagOverride": true}`, ""},
+		{"a failure below the threshold", checks,
+			`200 {"a": {"CheckID": "a", "ServiceID": "web-1", "Status": "passing", "Output": "500\n(passing: failure 1 of 3 in a row)"}}`,
+			`check "a" is failing: 500`},
 		{"ACLs refuse it", dns, `200 {"Names": [{"Refused": ["ACL not found"]}]}`, "ACL not found"},
 		{"not registered", service, "404 unknown", `no instance with the ID "web-1"`},
 		{"the agent is not ready", "GET /v1/health/ready", "503 loading", "loading"},
@@ -48,6 +55,7 @@ func TestReadyForAnInstance(t *testing.T) {
 			"GET /v1/health/ready": "200 ready",
 			service:                `200 {"ID": "web-1", "Service": "web", "Port": 80}`,
 			checks:                 "200 {}",
+			probes:                 "200 []",
 			dns:                    with(`"In": true`),
 		}
 		responses[c.request] = c.response
@@ -56,6 +64,34 @@ func TestReadyForAnInstance(t *testing.T) {
 		_, stderr, code := consoletest.Run(t, console.Program{Commands: Commands}, "", env, "ready", "-service", "web-1")
 		if (code == 1) != (c.failure != "") || code > 1 || !strings.Contains(stderr, c.failure) {
 			t.Errorf("%s: exit code %d and %q, want %q", c.name, code, stderr, c.failure)
+		}
+	}
+}
+
+func TestReadyWaitsForANewProbe(t *testing.T) {
+	soon, later := new(time.Unix(10, 0)), new(time.Unix(20, 0))
+
+	for _, c := range []struct {
+		name, instance, interval, was string
+		before, after                 *time.Time // when the next probe is due
+		pending                       string
+	}{
+		{"the former program's result", "web-1", "10s", "passing", soon, soon, "a"},
+		{"a regular probe", "web-1", "10s", "passing", soon, later, ""},
+		{"an extra probe ends a failure", "web-1", "10s", "critical", soon, soon, ""},
+		{"an initial status", "web-1", "10s", "passing", nil, nil, "a"},
+		{"the first probe", "web-1", "10s", "passing", nil, soon, ""},
+		{"slower than the wait", "web-1", "1h", "passing", soon, soon, ""},
+		{"a TTL check", "web-1", "", "passing", soon, soon, ""},
+		{"another instance", "web-2", "10s", "passing", soon, soon, ""},
+	} {
+		watch := newProbeWatch(time.Minute)
+		checks := []api.CheckStanding{{CheckID: "a", ServiceID: c.instance, Interval: c.interval, Status: c.was, Next: c.before}}
+		watch.pending("web-1", checks)
+
+		checks[0].Status, checks[0].Next = "passing", c.after
+		if got := watch.pending("web-1", checks); got != c.pending {
+			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.pending)
 		}
 	}
 }
