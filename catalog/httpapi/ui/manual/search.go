@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -43,11 +44,20 @@ func (l wordList) has(pattern string) bool { return strings.Contains(string(l), 
 // sectionWords is what the search knows of a section.
 type sectionWords struct{ title, heading, all wordList }
 
+// wordJoint matches where two words meet in a name such as MusterDiskFull.
+var wordJoint = regexp.MustCompile(`([a-z])([A-Z])`)
+
 func wordsOfSection(s *section) sectionWords {
+	// The runbook's headings are the names of alerts, and "disk full" has to find MusterDiskFull.
+	heading := s.Heading
+	if wordJoint.MatchString(heading) {
+		heading += " " + wordJoint.ReplaceAllString(heading, "$1 $2")
+	}
+
 	return sectionWords{
 		title:   wordsOf(s.Page.Title),
-		heading: wordsOf(s.Heading),
-		all:     wordsOf(s.Heading + " " + strings.Join(s.passages, " ")),
+		heading: wordsOf(heading),
+		all:     wordsOf(heading + " " + strings.Join(s.passages, " ")),
 	}
 }
 
@@ -74,7 +84,12 @@ func search(sections []*section, text string) ([]result, error) {
 	if len(text) > maxQueryBytes {
 		return nil, fmt.Errorf("a search has at most %d bytes", maxQueryBytes)
 	}
+
 	q := parseQuery(sections, text)
+	if len(q.terms) == 0 {
+		// The manual lists the API's field EnableTagOverride as the key enable_tag_override.
+		q = parseQuery(sections, wordJoint.ReplaceAllString(text, "$1 $2"))
+	}
 
 	var results []result
 	for _, s := range sections {

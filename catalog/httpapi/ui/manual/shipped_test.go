@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,6 +35,48 @@ func TestReleasedLinksKeepWorking(t *testing.T) {
 		places := strings.Count(w.Body.String(), ` id="`+anchor+`"`)
 		if anchor != "" && places != 1 {
 			t.Errorf("%s leads to %d places: correct contrib/docs/redirects.txt", target, places)
+		}
+	}
+}
+
+// If a query fails here, first give its section the words that people search for.
+func TestRealQueriesFindTheirSection(t *testing.T) {
+	const worstRank = 3
+
+	tests := []struct{ query, want string }{
+		{"How do I set up a three node cluster?", "start.md#start-a-secure-cluster"},
+		{"Which ports must I open in the firewall?", "reference/cluster.md#ports"},
+		{"How do I turn on TLS?", "run/encryption.md#encryption-and-tls"},
+		{"No cluster leader", "fix/runbook.md#musternoleader"},
+		{"disk full", "fix/runbook.md#musterdiskfull"},
+		{"MusterDiskFull", "fix/runbook.md#musterdiskfull"},
+		{"403 (ACL not found)", "fix/runbook.md#permission-denied-403"},
+		{"bind: address already in use", "fix/runbook.md#the-agent-does-not-start"},
+		{"-retry-join", "reference/configuration.md#joining"},
+		{"dns_config.service_ttl", "use/lookups.md#set-a-ttl"},
+		{"DeregisterCriticalServiceAfter", "reference/definitions.md#checks"},
+		{"load balancing", "use/lookups.md#spread-the-load"},
+		{"downgrade", "run/upgrades.md#roll-back"},
+		{"semaphore", "reference/commands.md#lock"},
+	}
+
+	b, err := readBook(docs.Files)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, test := range tests {
+		results, err := search(b.sections, test.query)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var best []string
+		for _, r := range results[:min(len(results), worstRank)] {
+			best = append(best, r.Section.Page.Path+"#"+r.Section.ID)
+		}
+		if !slices.Contains(best, test.want) {
+			t.Errorf("%q finds %q, want %s among them", test.query, best, test.want)
 		}
 	}
 }
