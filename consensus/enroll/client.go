@@ -104,8 +104,11 @@ func (c client) askAll(ctx context.Context, servers []string, q request) (_ repl
 		r, err := c.ask(ctx, addr, q)
 		switch {
 		case r.Code == catalog.Unavailable:
-			undecided, err = r, fmt.Errorf("%s: %w", addr, err)
+			undecided = r
+			err = Temporary(fmt.Errorf("%s: %w", addr, err))
 			queue = slices.Concat([]string{r.Leader}, queue, r.Servers)
+		case r.Code == catalog.Busy:
+			return r, known, Temporary(err)
 		case err == nil || r.Error != "":
 			return r, known, err
 		}
@@ -122,7 +125,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	raw, err := c.dial(connectCtx, "tcp", addr)
 	connected()
 	if err != nil {
-		return r, fmt.Errorf("cannot reach %s: check that the server runs, and that firewalls let TCP through to this port (%w)", addr, err)
+		return r, Temporary(fmt.Errorf("cannot reach %s: check that the server runs, and that firewalls let TCP through to this port (%w)", addr, err))
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
@@ -150,7 +153,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	case isAlert(err):
 		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet, or a wrong clock: see its log. After `muster init -in-place`, restart that server (%w)", addr, err)
 	case err != nil:
-		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
+		return reply{}, Temporary(fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err))
 	case r.Error != "":
 		return r, refusalIn(r, q)
 	}
@@ -182,7 +185,7 @@ func (c client) verify(addr string, chain []*x509.Certificate, now time.Time) er
 		c.sawClock(addr, serverTime)
 	}
 	if now.Sub(serverTime).Abs() > certs.Skew && !c.anyClock {
-		return errClocksDiffer(now, serverTime)
+		return Temporary(errClocksDiffer(now, serverTime))
 	}
 	if serverTime.Before(ca.NotBefore) {
 		return fmt.Errorf("the cluster's CA is not valid before %s, and it is %s here: the clocks are behind, or the CA was made under one that was ahead",

@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/hostaddr"
+	"muster/consensus/enroll"
 )
 
 // chooseAddress sets the addresses in h.before for a host that joins some servers, or for a first server.
@@ -20,10 +21,11 @@ func (h *host) chooseAddress(servers []string) error {
 	}
 
 	if cfg.Waits() && len(servers) > 0 {
-		return fmt.Errorf("cannot choose an address: %s\nIf the servers have other addresses now, name one with -server-addr", cfg.NoAddress)
+		err := fmt.Errorf("cannot choose an address: %s\nIf the servers have other addresses now, name one with -server-addr", cfg.NoAddress)
+		return enroll.Temporary(err) // the lease may come late
 	}
 	if cfg.Waits() {
-		return fmt.Errorf("cannot choose an address: %s", cfg.NoAddress)
+		return enroll.Temporary(fmt.Errorf("cannot choose an address: %s", cfg.NoAddress))
 	}
 
 	h.before.Addresses = cfg.Addresses
@@ -101,7 +103,7 @@ func explainUnreachable(err error, servers []string, machine hostaddr.Host) erro
 		"set bind_addr there (-bind of init), restart its agent, and run `muster invite create`.\n"+
 		"If the server has another address already, name that with -server-addr", here[0])
 	if len(here) == len(servers) { // err would blame firewalls
-		return ownHost
+		return enroll.Temporary(ownHost)
 	}
 	return fmt.Errorf("%w\n%w", err, ownHost)
 }

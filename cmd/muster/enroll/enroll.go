@@ -118,10 +118,13 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Usage: "join a secured cluster with an invitation",
 		Description: "It asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
 			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing,\n" +
-			"unless the host was revoked for its absence: then it enrolls again.",
+			"unless the host was revoked for its absence: then it enrolls again. A new invitation from\n" +
+			"`muster invite create -node` replaces the host's key and restarts its agent, unless you add -if-needed.",
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
+			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `TIME` while the network, the servers or the clock are not ready", DefaultText: "one attempt"},
+			console.SwitchFlag("if-needed", "keep the key of a host that has enrolled, even if the invitation names its node"),
 			console.SwitchFlag("restore", "only restore a deleted enrolment.json, with the host's token. It needs no invitation"),
 			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},
 		),
@@ -184,6 +187,11 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if c.IsSet("step") {
 		return s.takeStep(c, h)
 	}
+	limit := c.Duration("wait")
+	if limit < 0 {
+		return console.Usagef(c, "-wait %v is negative: write a time such as 10m", limit)
+	}
+
 	t, err := s.readTicket(c)
 	if err != nil {
 		return err
@@ -191,6 +199,17 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if t.Servers, err = withNamedServers(c, t.Servers); err != nil {
 		return err
 	}
+
+	// Only an invitation that names the node replaces a key, or undoes an operator's revocation.
+	if _, done := h.done(); done && h.copied == "" && c.Bool("if-needed") {
+		t.Node = ""
+	}
+
+	return keepTrying(c.Context, limit, s.Stderr, func() error { return s.enrollWith(c, h, t) })
+}
+
+// enrollWith makes one attempt. The next one uses the same key, so a lost reply does not use up the invitation.
+func (s *commandSet) enrollWith(c *cli.Context, h *host, t enroll.Ticket) error {
 	if t.Datacenter != "" {
 		return s.foundInvited(c, h, t)
 	}
@@ -235,6 +254,8 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		return errors.New("this host is a server by its files, and the invitation is for a client")
 	case me.HasData && !server && t.Role == enrolment.Server:
 		return errors.New("this host is a client by its files, and the invitation is for a server")
+	case done && sameCluster && c.Bool("if-needed"):
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed."+h.doubt())
 	case done && sameCluster && t.Node == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`."+h.doubt())
 	case done && len(me.CAs) > 0 && t.Node == "":

@@ -64,7 +64,7 @@ func (s *commandSet) returnIfLapsed(ctx context.Context, h *host, t enroll.Ticke
 	status, me.Former = h.status(ctx, me, t)
 	switch status {
 	case enroll.Barred:
-		err = fmt.Errorf("the host %[1]s is revoked. To admit it again, use `%[2]s invite create -node %[1]s`", me.Node, s.Name)
+		err = fmt.Errorf("the host %[1]s is revoked. To admit it again, use `%[2]s invite create -node %[1]s`, and enroll without -if-needed", me.Node, s.Name)
 	case enroll.Lapsed:
 		if err = h.enrollAgain(ctx, me, t); err != nil {
 			err = fmt.Errorf("%s is revoked for its absence, and cannot enroll again: %w", me.Node, err)

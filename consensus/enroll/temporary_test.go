@@ -1,0 +1,40 @@
+package enroll
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+)
+
+func TestWhatWaitingCanCure(t *testing.T) {
+	const down = "10.0.0.1:8309"
+	otherCA := strings.Repeat("0", 64)
+
+	for name, row := range map[string]struct {
+		servers    []string
+		ca, secret string
+		noLeader   bool
+		want       bool
+	}{
+		"the server is down":                    {servers: []string{down}, want: true},
+		"no leader":                             {servers: []string{serverAddr}, noLeader: true, want: true},
+		"another cluster":                       {servers: []string{serverAddr}, ca: otherCA},
+		"another cluster, and a server is down": {servers: []string{serverAddr, down}, ca: otherCA, want: true},
+		"a refusal, and a server is down":       {servers: []string{down, serverAddr}, secret: "wrong"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				ticket := c.founding.Clients
+				ticket.Servers = row.servers
+				ticket.CA = cmp.Or(row.ca, ticket.CA)
+				ticket.Secret = cmp.Or(row.secret, ticket.Secret)
+				c.follower.Store(row.noLeader)
+
+				_, err := c.enroll("web1", ticket)
+				if err == nil || IsTemporary(err) != row.want {
+					t.Errorf("got %v, want an error with IsTemporary = %t", err, row.want)
+				}
+			})
+		})
+	}
+}
