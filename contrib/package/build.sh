@@ -80,7 +80,7 @@ sed -E 's#\]\(contrib/docs/#](#g; s#\]\(LICENSE\)#](copyright)#g; s#\[([^]]*)\]\
 
 mkdir "$OUT/doc/examples"
 cp -r contrib/example "$OUT/doc/examples/services"
-cp -r contrib/{bind,dnsmasq,grafana,kubernetes,prometheus,secondaries,systemd-resolved,unbound} "$OUT/doc/examples/"
+cp -r contrib/{ansible,bind,cloud-init,dnsmasq,grafana,kubernetes,prometheus,secondaries,systemd-resolved,unbound} "$OUT/doc/examples/"
 
 # nfpm keeps the modes in a tree. After a clone or a build with umask 077, only root could read the installed manual.
 chmod -R a+rX "$OUT/doc"

@@ -79,7 +79,8 @@ step 'install'
 dpkg -i "$packages"/*.deb
 [ "$(stat -c %U:%G:%a /etc/muster.d/muster.json)" = root:muster:640 ] || fail 'permissions of muster.json'
 [ "$(stat -c %U:%G:%a /var/lib/muster)" = muster:muster:700 ] || fail 'permissions of /var/lib/muster'
-for f in bind/consul.conf dnsmasq/consul.conf unbound/consul.conf systemd-resolved/consul.conf services/api.json prometheus/alerts.yml grafana/muster.json; do
+for f in bind/consul.conf dnsmasq/consul.conf unbound/consul.conf systemd-resolved/consul.conf services/api.json prometheus/alerts.yml grafana/muster.json \
+  ansible/muster.yml ansible/tasks/enroll.yml cloud-init/user-data.yml; do
   [ -e "/usr/share/doc/muster/examples/$f" ] || fail "no example $f"
 done
 # Links in the manual must point into the package.
