@@ -4,46 +4,15 @@
 # The rpm is also installed on Debian. Systems with dnf or SELinux are not tested.
 # Usage: contrib/test/systemd/run.sh [MUSTER-BINARY]. Needs root. PARTS='units:13 cluster' runs only some parts.
 . "$(dirname "$0")/../lib.sh"
-require mmdebstrap:mmdebstrap promtool:prometheus /usr/share/keyrings/debian-archive-keyring.gpg:debian-archive-keyring
+require promtool:prometheus
 setup "$@"
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
+. "$repo/contrib/test/lib/debian.sh"
 . "$repo/contrib/test/systemd/manual.sh"
 
 # A part NAME:VERSION is a script that runs inside one host with that Debian. The other parts boot their own hosts.
 parts=${PARTS:-deb:12 deb:13 rpm:12 units:12 units:13 drain:12 drain:13 lookups:12 lookups:13 cluster addresses}
-
-# Runs that get the same $BUILD_DIR share the images.
-images=${BUILD_DIR:-$tmp/build}/images
-
-# make_image VERSION SUITE: provides the image debian:VERSION.
-make_image() {
-  local archive=$images/$2.tar
-  local programs=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl,sudo,python3,dnsmasq-base
-
-  if [ ! -e "$archive" ]; then
-    mmdebstrap -q --variant=minbase --include=$programs --format=tar "$2" "$archive.new"
-    mv "$archive.new" "$archive"
-  fi
-
-  podman import -q --change 'STOPSIGNAL SIGRTMIN+3' "$archive" "debian:$1"
-}
-
-on() { podman exec -i "$@"; }
-
-# boot NAME VERSION [PODMAN-FLAG...]: starts a host with that Debian, and with the packages in /packages.
-boot() {
-  local systemd=(
-    /sbin/init
-    SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1      # systemd 256 and later otherwise refuse a machine with cgroup v1
-    systemd.mask=systemd-modules-load.service # it fails in a container
-  )
-
-  podman run -d --name "$1" --systemd=always --privileged --hostname "$1" --dns none -e container=podman "${@:3}" \
-    -v "$packages:/packages/new:ro" -v "$old_packages:/packages/old:ro" -v "$repo/contrib/test:/tests:ro" \
-    "debian:$2" "${systemd[@]}" >/dev/null
-  await 60 "$1 has booted" podman exec "$1" systemctl is-system-running
-}
 
 # run_inside SCRIPT VERSION: runs a script of this directory in a new host.
 run_inside() {
@@ -54,10 +23,10 @@ run_inside() {
 }
 
 step 'images of Debian with systemd, and the packages of this tree and of earlier releases'
-mkdir -p "$images"
-spawn debian12 make_image 12 bookworm
+programs=systemd-resolved,jq,rpm,dnsmasq-base
+spawn debian12 make_image 12 bookworm --include=$programs
 debian12=$!
-spawn debian13 make_image 13 trixie
+spawn debian13 make_image 13 trixie --include=$programs
 debian13=$!
 build_packages
 build_old_packages
