@@ -19,4 +19,4 @@
 - name: Reload the agent
   ansible.builtin.command: muster reload
   register: muster_reload
-  changed_when: muster_reload.stdout is search('[-+~][0-9]')
+  changed_when: not ansible_check_mode and 'nothing changed' not in muster_reload.stdout

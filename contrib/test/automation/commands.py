@@ -11,4 +11,4 @@ while True:
         if line not in seen:
             seen.add(line)
             print("command line:", line, flush=True)
-    time.sleep(0.1)
+    time.sleep(0.25)

@@ -23,7 +23,7 @@ run_inside() {
 }
 
 step 'images of Debian with systemd, and the packages of this tree and of earlier releases'
-programs=systemd-resolved,jq,rpm,dnsmasq-base
+programs='systemd-resolved,jq,rpm,dnsmasq-base'
 spawn debian12 make_image 12 bookworm --include=$programs
 debian12=$!
 spawn debian13 make_image 13 trixie --include=$programs
