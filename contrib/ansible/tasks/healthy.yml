@@ -1,5 +1,5 @@
 - name: Wait until all servers are healthy and vote
-  ansible.builtin.command: muster operator autopilot health
+  ansible.builtin.command: muster operator autopilot health -format json
   register: muster_health
   until: muster_health is succeeded
   retries: "{{ muster_retries | default(60) }}"

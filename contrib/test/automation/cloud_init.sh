@@ -11,6 +11,7 @@ data=${data/@PACKAGE_SHA256@/$(sha256sum "$package" | cut -d' ' -f1)}
 mkdir "$tmp/seed"
 echo "$data" >"$tmp/seed/user-data"
 echo 'instance-id: cloud1' >"$tmp/seed/meta-data"
+printf '#cloud-config\nlocale: false\n' >"$tmp/seed/vendor-data" # the image has no locales
 echo 'config: disabled' >"$tmp/seed/network-config"
 
 for host in server1 server2 server3; do on $host systemctl stop muster; done

@@ -74,3 +74,9 @@ on web2 muster enroll <<<"$invitation"
 
 finish_traffic
 [ "$(started server2 server3 web1)" = "$survivors" ] || fail 'the playbook has restarted an agent'
+
+step 'the playbook stops if somebody has founded a second cluster by hand'
+destroy server1
+create server1
+on server1 sh -c 'dpkg -i /packages/new/*.deb && muster init' >/dev/null
+play_fails 'The servers name different leaders' --limit web2

@@ -25,7 +25,9 @@ new_site() {
 create() {
   local host
   for host; do
-    boot "$host" automation --ip "${address[$host]}" -v "$tmp/empty:/etc/cloud/cloud-init.disabled:ro"
+    # A rebuilt host keeps its MAC address, which its neighbours have cached.
+    boot "$host" automation --ip "${address[$host]}" --mac-address "02:00:00:00:00:${address[$host]##*.}" \
+      -v "$tmp/empty:/etc/cloud/cloud-init.disabled:ro"
     on "$host" sh -ec 'useradd -m admin; install -D -m 644 /dev/stdin ~admin/.ssh/authorized_keys
       echo "admin ALL=NOPASSWD: ALL" >/etc/sudoers.d/admin
       systemd-run -q python3 -m http.server 8080 -d /packages/new

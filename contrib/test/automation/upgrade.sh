@@ -14,10 +14,14 @@ play -e "muster_package=$(echo "$old_packages/$last_release"/*.deb)"
 is 'server1 server2 server3' voters on server1 muster
 start_traffic
 
+step '--check names the hosts to upgrade'
+play --check --limit server2
+has 'would be upgraded' "$tmp/play" || fail '--check names no upgrade'
+
 step 'no agent restarts while a server is down'
 before=$(started server1 server2 web1)
 on server3 systemctl stop muster
-play_fails 'Healthy:            false' --limit '!server3' -e muster_retries=1
+play_fails 'RETRYING: [server2]: Wait until all servers are healthy' --limit '!server3' -e muster_retries=1
 [ "$(started server1 server2 web1)" = "$before" ] || fail 'the playbook has restarted an agent'
 
 step 'the upgrade stops at a server that keeps its old program'
