@@ -1,5 +1,5 @@
 #cloud-config
-# Enrolls a new Debian or Ubuntu host at its first boot. The manual's automation.md explains it.
+# Enrolls a new Debian or Ubuntu host at its first boot. The manual's run/automation.md explains it.
 # Replace the three words between @ signs, and the service.
 
 write_files:

@@ -33,7 +33,7 @@
 
 - name: Refuse an agent that was configured by hand
   ansible.builtin.fail:
-    msg: An agent has run here without enrolling. See "Enroll a running cluster" in the manual's enrolment.md.
+    msg: An agent has run here without enrolling. See "Enroll a running cluster" in the manual's reference/enrolment.md.
   when: "'data' in muster_state and 'enrolled' not in muster_state"
 
 - name: Note that it is empty
