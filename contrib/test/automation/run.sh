@@ -4,6 +4,15 @@
 . "$(dirname "$0")/../lib.sh"
 require ansible-playbook:ansible-core ssh:openssh-client
 setup "$@"
+
+# The hosts have fixed addresses, and all Podmans of a machine keep their leases in /run/containers.
+if ! isolate -m; then
+  skip 'all hosts, because this machine allows no mount namespace'
+  exit 0
+fi
+mkdir -p /run/containers
+mount -t tmpfs run /run/containers
+
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
 . "$repo/contrib/test/lib/debian.sh"
