@@ -56,3 +56,6 @@
   gather_facts: false
   tasks:
     - ansible.builtin.import_tasks: tasks/services.yml
+
+    # A revoked host reloads without an error, but its services are not in DNS.
+    - ansible.builtin.import_tasks: tasks/ready.yml

@@ -1,5 +1,17 @@
 # Finds out what a host needs, and installs a missing package. No running agent restarts here.
 
+- name: Refuse two hosts with one node name
+  vars:
+    names: >-
+      {% for host in groups.muster_servers | union(groups.muster_clients | default([])) %}
+      {{ hostvars[host].muster_node | default(host) | lower }}
+      {% endfor %}
+    repeated: "{% set all = names.split() %}{% for name in all | unique if all.count(name) > 1 %} {{ name }}{% endfor %}"
+  ansible.builtin.fail:
+    msg: "Give each host its own muster_node. The inventory repeats:{{ repeated }}"
+  when: repeated | default('', true) != ''
+  run_once: true
+
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ muster_package }}"
@@ -52,6 +64,24 @@
 - name: Restore the settings of a host that has kept only its data
   ansible.builtin.command: muster enroll -restore
   when: "'enrolled' in muster_state and 'settings' not in muster_state"
+
+# A client among the servers would get the management token. A server among the clients would restart without regard
+# for the quorum. A host that is rebuilt under another name would lose its limit on services.
+- name: Read the role and the name with which the host has enrolled
+  ansible.builtin.shell: |
+    name=$(sed -n 's/.*"node_name": *"\([^"]*\)".*/\1/p' /etc/muster.d/enrolment.json)
+    if grep -q '"server": *true' /etc/muster.d/enrolment.json; then echo "server $name"; else echo "client $name"; fi
+  register: muster_identity
+  changed_when: false
+  check_mode: false
+  when: "'enrolled' in muster_state and ('settings' in muster_state or not ansible_check_mode)"
+
+- name: Refuse a host that the inventory describes differently
+  ansible.builtin.fail:
+    msg: >-
+      This host has enrolled as the {{ muster_identity.stdout }}, and the inventory makes it the {{ muster_role }}
+      {{ muster_name }}. Correct its group or its muster_node. To change the host, revoke and rebuild it.
+  when: muster_identity is not skipped and muster_identity.stdout | lower != muster_role ~ ' ' ~ muster_name | lower
 
 - name: Start an enrolled agent
   ansible.builtin.systemd:
