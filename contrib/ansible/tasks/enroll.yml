@@ -5,8 +5,8 @@
       ansible.builtin.fail:
         msg: >-
           No server can invite this host. That needs a leader, and a valid /etc/muster.d/tokens/management.token on a
-          server. To found a new cluster, add "-e muster_found=true". All hosts must then be reachable, empty, and
-          within --limit.
+          server. If most servers are lost, keep the data of the others, and follow the manual's fix/recovery.md.
+          If there is no cluster yet, add "-e muster_found=true". All hosts must then be new, reachable, and within --limit.
       when: not muster_inviter and not (ansible_check_mode and muster_found | default(false) | bool)
 
     - name: Say what a real run does

@@ -63,6 +63,12 @@ rm "$services"
 play --limit web2
 is '' lookup server1 api
 
+step 'the playbook refuses a repeated name, and a client among the servers'
+play_fails 'The inventory repeats: web1' --limit web2 -e muster_node=web1
+printf '[muster_servers]\nweb2\n' >"$site/moved"
+play_fails 'has enrolled as the client web2' --limit web2 -i inventory.yml -i moved
+on web2 test ! -e /etc/muster.d/tokens/management.token || fail 'a client has the management token'
+
 step 'an invitation for the node replaces its key only on purpose'
 key() { on web2 sha256sum /var/lib/muster/tls/agent-key.pem; }
 former=$(key)
