@@ -149,7 +149,8 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	case untrusted != nil:
 		return r, fmt.Errorf("%s: %w", addr, untrusted)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !conn.ConnectionState().HandshakeComplete:
-		return reply{}, fmt.Errorf("TCP connects to %s, but the TLS handshake hangs: %s (%w)", addr, transport.HangAdvice, err)
+		err = fmt.Errorf("TCP connects to %s, but the TLS handshake hangs: %s (%w)", addr, transport.HangAdvice, err)
+		return reply{}, Temporary(err) // a server that is frozen or still starts looks the same
 	case isAlert(err):
 		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet, or a wrong clock: see its log. After `muster init -in-place`, restart that server (%w)", addr, err)
 	case err != nil:

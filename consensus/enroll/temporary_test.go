@@ -2,8 +2,11 @@ package enroll
 
 import (
 	"cmp"
+	"context"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestWhatWaitingCanCure(t *testing.T) {
@@ -37,4 +40,17 @@ func TestWhatWaitingCanCure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAHangingHandshakeNamesTheMTUAndIsTriedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, silent := net.Pipe()
+		defer silent.Close()
+		c := client{dial: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
+
+		_, err := c.ask(t.Context(), serverAddr, request{})
+		if !IsTemporary(err) || !strings.Contains(err.Error(), "MTU") {
+			t.Errorf("got %v, want a temporary error that names the MTU", err)
+		}
+	})
 }
