@@ -181,7 +181,21 @@ func (c *cluster) revokeHost(s plan.Step) bool {
 	})
 	c.loseData(h)
 	c.enroll(h)
+	c.repeatEnroll(h, server)
 	return c.heal(s)
+}
+
+// repeatEnroll is the second run of a playbook. The client gets a new invitation for its name, and must not use it.
+func (c *cluster) repeatEnroll(h, server *host) {
+	before := h.certificates("agent.pem")[0]
+
+	must(os.RemoveAll(h.permissionsFile()))
+	c.setUp(h, invite(server, object{"Role": "client", "Node": h.Node}), "enroll", "-if-needed", "-wait", "1m")
+	c.writePermissions(h)
+
+	if !h.certificates("agent.pem")[0].Equal(before) {
+		broken("a second enroll changes nothing", "%s has a new certificate", h.Label)
+	}
 }
 
 // lapse makes a client short-lived, and keeps it away until it is revoked. It returns with its data and an invitation that
