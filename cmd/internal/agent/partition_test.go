@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
+	"muster/consensus/leader"
 )
 
 // The leader and a client are cut off from all others.
@@ -19,6 +20,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 	inVirtualTime(t, func(t *virtualT) {
 		c := setup{tweak: shortHold}.startCluster(t, 3, 2)
 		c.external("web", "192.0.2.1")
+		c.by["c1"].awaitLineages()
 		all, old := c.running(), c.leader()
 		minority := []*testAgent{old, c.by["c1"]}
 		majority := slices.DeleteFunc(slices.Clone(all), func(a *testAgent) bool { return slices.Contains(minority, a) })
@@ -60,6 +62,20 @@ func TestLeaderIsCutOff(t *testing.T) {
 		q.more(all...)
 		q.requireNoFailures()
 		c.awaitEqualCatalogs()
+	})
+}
+
+// awaitLineages waits until gossip has told the agent the lineage of each server. Just after the founding it may know only
+// one. It then takes the other two for a majority of an older release, and avoids the first. A cut would prolong that.
+func (a *testAgent) awaitLineages() {
+	a.t.Helper()
+	testwait.NoError(a.t, "the lineages of all servers", func() error {
+		for _, m := range a.node.LAN.Servers() {
+			if m.Tags[leader.TagLineage] == "" {
+				return fmt.Errorf("%s knows none of %s", a.name, m.Name)
+			}
+		}
+		return nil
 	})
 }
 
