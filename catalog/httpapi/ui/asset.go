@@ -11,6 +11,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"muster/catalog/httpapi/ui/internal/headers"
 )
 
 // asset is a built-in file, ready to send. Browsers revalidate it every time (no-cache), so files from two versions of
@@ -20,12 +22,6 @@ type asset struct {
 	tag       string // ETag, without its quotes
 	plain     []byte
 	zipped    []byte // nil if compression does not make it smaller
-}
-
-// mediaTypes are fixed for the built-in files, because the host's MIME table may differ.
-var mediaTypes = map[string]string{
-	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8",
-	".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 }
 
 // loadAssets reads and compresses all files.
@@ -40,7 +36,7 @@ func loadAssets(files fs.FS) (map[string]asset, error) {
 			return err
 		}
 		sum := sha256.Sum256(text)
-		a := asset{mediaType: mediaTypes[path.Ext(name)], tag: hex.EncodeToString(sum[:12]), plain: text}
+		a := asset{mediaType: headers.MediaType(name), tag: hex.EncodeToString(sum[:12]), plain: text}
 		if a.mediaType == "" {
 			a.mediaType = mime.TypeByExtension(path.Ext(name))
 		}

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"muster/catalog/httpapi/ui/internal/headers"
 )
 
 //go:embed static
@@ -46,7 +48,7 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/ui/", http.StatusTemporaryRedirect)
 		return
 	}
-	setSecurityHeaders(w.Header())
+	headers.Secure(w.Header(), policy)
 	name, ok := h.file(strings.TrimPrefix(r.URL.Path, "/ui/"))
 	if !ok {
 		http.Error(w, "no such page", http.StatusNotFound)
@@ -57,13 +59,6 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.ServeFileFS(w, r, h.files, name)
-}
-
-func setSecurityHeaders(header http.Header) {
-	header.Set("Content-Security-Policy", policy)
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Referrer-Policy", "no-referrer")
-	header.Set("Cache-Control", "no-cache")
 }
 
 // file returns the file that a path under /ui/ refers to, and whether it exists.

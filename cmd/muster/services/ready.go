@@ -76,7 +76,7 @@ func keepTrying(ctx context.Context, limit time.Duration, try func(context.Conte
 	backoff := wait.Backoff{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 	for {
 		err := try(ctx)
-		if err == nil || hasStatus(err, http.StatusForbidden) {
+		if err == nil || isDenied(err) {
 			return err
 		}
 		if ctx.Err() == nil { // a try that the limit cuts short must not hide the failing check
@@ -89,15 +89,15 @@ func keepTrying(ctx context.Context, limit time.Duration, try func(context.Conte
 	}
 }
 
-func hasStatus(err error, status int) bool {
+func isDenied(err error) bool {
 	refused, is := errors.AsType[*client.Error](err)
-	return is && refused.Status == status
+	return is && refused.Status == http.StatusForbidden
 }
 
 // instanceReady returns why an instance of the agent is not healthy in the agent's DNS, or nil.
 func instanceReady(ctx context.Context, agent *client.Client, id string, probes *probeWatch) error {
 	own, err := agent.AgentService(ctx, id)
-	if hasStatus(err, http.StatusNotFound) {
+	if client.IsNotFound(err) {
 		return fmt.Errorf("this agent has no instance with the ID %q. A new service file needs `muster reload`", id)
 	}
 	if err != nil {

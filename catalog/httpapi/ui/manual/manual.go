@@ -10,8 +10,11 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
+
+	"muster/catalog/httpapi/ui/internal/headers"
 )
 
 // Root is the path of the manual on the HTTP server.
@@ -26,13 +29,6 @@ var static embed.FS
 
 //go:embed frame.html
 var frameSource string
-
-// mediaTypes has the types of the files that are no pages. The host's own table may lack them.
-var mediaTypes = map[string]string{
-	".css": "text/css; charset=utf-8",
-	".js":  "text/javascript; charset=utf-8",
-	".svg": "image/svg+xml",
-}
 
 // Handler serves the manual in files. It reads them at the first request, because most agents never get one.
 func Handler(files fs.FS) http.Handler {
@@ -63,10 +59,7 @@ type screen struct {
 
 // ServeHTTP implements http.Handler.
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Security-Policy", policy)
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set("Referrer-Policy", "no-referrer")
-	w.Header().Set("Cache-Control", "no-cache")
+	headers.Secure(w.Header(), policy)
 
 	b, err := h.book()
 	if err != nil {
@@ -84,7 +77,7 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, Root+b.movedPages[name], http.StatusTemporaryRedirect)
 	case name == "search":
 		h.showResults(w, b, r.URL.Query().Get("q"))
-	case mediaTypes[path.Ext(name)] != "":
+	case slices.Contains([]string{".css", ".js", ".svg"}, path.Ext(name)):
 		h.serveFile(w, r, name)
 	default:
 		h.show(w, b, http.StatusNotFound, screen{Title: "No such page", Message: "Search for it, or open the index."})
@@ -97,7 +90,7 @@ func (h handler) serveFile(w http.ResponseWriter, r *http.Request, name string) 
 		files = static
 	}
 
-	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
+	w.Header().Set("Content-Type", headers.MediaType(name))
 	http.ServeFileFS(w, r, files, name)
 }
 

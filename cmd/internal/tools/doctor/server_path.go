@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/stats"
+	"muster/consensus/leader"
 	"muster/consensus/transport"
 )
 
@@ -65,7 +66,7 @@ func withoutNoServerTag(members []api.AgentMember, name string) []api.AgentMembe
 	for i, m := range members {
 		if m.Name == name {
 			members[i].Tags = maps.Clone(m.Tags)
-			delete(members[i].Tags, "no-server")
+			delete(members[i].Tags, leader.TagNoServer)
 		}
 	}
 	return members
