@@ -141,6 +141,29 @@ func TestWritesDuringTransfer(t *testing.T) {
 	}
 }
 
+// One more entry would make the target lose its election.
+func TestLogStandsStillWhileTheTargetIsElected(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		l := c.leader()
+		target := c.others(l)[0]
+		put(t, l.Replica, "before")
+		node := l.raft.Load()
+		before := node.LastIndex()
+
+		c.freeze(target) // so the election lasts until its timeout
+		err := l.transfers.triggerElection(t.Context(), node, node.CurrentTerm(), raft.ServerID(target.cfg.ID), raft.ServerAddress(target.cfg.Address))
+		if err == nil {
+			t.Fatal("a frozen server has taken over")
+		}
+
+		if after := node.LastIndex(); after != before {
+			t.Errorf("the log has grown from %d to %d entries", before, after)
+		}
+		put(t, l.Replica, "after")
+	})
+}
+
 func TestTransferLeadership(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := form(t, 3, stableLeader)
