@@ -132,7 +132,7 @@ func TestHops(t *testing.T) {
 		{Forwarding{Datacenters: fakeDatacenters{proxy: func(string) (http.Handler, bool) { return nil, false }}}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
 		{Forwarding{}, "/v1/kv/a?dc=dc2", "", "500 No path to datacenter"},
 		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
-		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
+		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", "200 GET " + leader + " step=3"},
 		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return nobody, false }}, leader, "", noLeader},
 		{Forwarding{ToServer: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
 		{Forwarding{ToServer: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
@@ -146,6 +146,31 @@ func TestHops(t *testing.T) {
 		r := f.do("GET", c.path, "", headers...)
 		if got := fmt.Sprint(r.status, " ", r.body); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s after step %q: %s, want %s", c.path, c.step, got, c.want)
+		}
+	}
+}
+
+// The follower has not heard of the election yet. The limit ends a loop of servers that take each other for the leader.
+func TestFormerLeaderForwardsOnce(t *testing.T) {
+	forwardingTo := func(leader http.Handler) *fixture {
+		return newFixture(t, func(_ *Config, d *Deps) {
+			d.Leader = func(context.Context) (http.Handler, bool) { return leader, false }
+		})
+	}
+
+	for formerLeaders, want := range []string{
+		0: "200 PUT /v1/session/renew/x step=3 token=s3 body=text",
+		1: "200 PUT /v1/session/renew/x step=3 token=s3 body=text",
+		2: "500 the request was forwarded to an agent that cannot serve it; try again",
+	} {
+		var next http.Handler = http.HandlerFunc(echoRequest)
+		for range formerLeaders {
+			next = proxyTo(forwardingTo(next))
+		}
+
+		r := forwardingTo(next).do("PUT", "/v1/session/renew/x", "text", "X-Consul-Token: s3")
+		if got := fmt.Sprint(r.status, " ", r.body); got != want {
+			t.Errorf("through %d former leaders: %s, want %s", formerLeaders, got, want)
 		}
 	}
 }

@@ -21,6 +21,8 @@ import (
 const (
 	// hopHeader carries the last hop of a forwarded request.
 	hopHeader = "X-Muster-Passed"
+	// successorHeader marks a request that a former leader has forwarded. Older servers ignore it, and forward no such request.
+	successorHeader = "X-Muster-To-Successor"
 	// behindHeader tells the agent that forwarded a read to try the next server.
 	behindHeader = "X-Muster-Behind"
 	// translateHeader asks a remote datacenter for WAN addresses.
@@ -117,7 +119,7 @@ func (o OnlyDatacenter) Remove(_ context.Context, dc string) error {
 func (OnlyDatacenter) Coordinates() []api.CoordinateDatacenter { return nil }
 
 // hop is where a request is served. A request is only ever forwarded to a greater hop, so it cannot loop even if agents
-// disagree about each other's roles.
+// disagree about each other's roles. Only the last hop may be repeated, and only once; see [Request.missedLeader].
 type hop int
 
 const (
@@ -172,10 +174,31 @@ func (r *Request) Forward(p Placement, dc string) (res Response, forwarded bool,
 	if to == thisAgent {
 		return Response{}, false, nil
 	}
+
+	if to == theLeader && next != nil && r.missedLeader() {
+		return r.d.forward(r, to, toSuccessor(next)), true, nil
+	}
+
 	if err := checkHop(r, to, next); err != nil {
 		return Response{}, false, err
 	}
 	return r.d.forward(r, to, next), true, nil
+}
+
+// missedLeader reports whether the request was meant for the leader, and no former leader has forwarded it yet.
+//
+// Followers learn of an election after the former leader does. Until then they send it their requests. It passes them
+// on to its successor, or every planned change of the leader would fail some.
+func (r *Request) missedLeader() bool {
+	return r.Header.Get(hopHeader) == strconv.Itoa(int(theLeader)) && r.Header.Get(successorHeader) == ""
+}
+
+// toSuccessor marks the requests that a former leader forwards.
+func toSuccessor(leader http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set(successorHeader, "1") // r is a copy
+		leader.ServeHTTP(w, r)
+	})
 }
 
 // ForwardByBody is like Forward, for writes whose body can name the datacenter.
