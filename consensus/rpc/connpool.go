@@ -39,6 +39,7 @@ type connPool struct {
 	open       map[*pooledConn]struct{}
 	failed     map[string]dialFailure // by datacenter and address
 	transports map[transportKey]*http.Transport
+	retireAt   time.Time // when the transports are replaced, or zero; see noteExpiry
 }
 
 type dialFailure struct {
@@ -67,6 +68,12 @@ func (l *connPool) forFeeds(dc string) *http.Transport { return l.transport(tran
 func (l *connPool) transport(r transportKey) *http.Transport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	if !l.retireAt.IsZero() && time.Now().After(l.retireAt) {
+		clear(l.transports) // their connections finish their requests, and close after clientIdle
+		l.retireAt = time.Time{}
+	}
+
 	t := l.transports[r]
 	if t == nil {
 		t = &http.Transport{
@@ -122,9 +129,32 @@ func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, erro
 		return nil, net.ErrClosed
 	}
 	delete(l.failed, dc+"\x00"+addr)
+	l.noteExpiry(c)
 	k := &pooledConn{Conn: c, pool: l}
 	l.open[k] = struct{}{}
 	return k, nil
+}
+
+// expiringConn is a connection that is aborted when one of its certificates expires. Those of the server port are.
+type expiringConn interface {
+	// Expiry returns that time, or zero.
+	Expiry() time.Time
+}
+
+// noteExpiry makes sure that a new connection gets no request in the second half of its life. The caller holds mu.
+//
+// A busy connection never closes by itself. It would be aborted in the middle of a write, although both sides have long
+// had new certificates.
+func (l *connPool) noteExpiry(c net.Conn) {
+	expiring, is := c.(expiringConn)
+	if !is || expiring.Expiry().IsZero() {
+		return
+	}
+
+	halfway := time.Now().Add(time.Until(expiring.Expiry()) / 2)
+	if l.retireAt.IsZero() || halfway.Before(l.retireAt) {
+		l.retireAt = halfway
+	}
 }
 
 // beginDial checks that a dial is allowed and counts it in dials.

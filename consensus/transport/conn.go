@@ -19,6 +19,7 @@ type conn struct {
 	source   string               // the peer's IP address if inbound, else ""
 	layer    *Layer               // guarded by mux.mu; nil until the protocol is known
 	expiry   *time.Timer          // guarded by mux.mu; aborts the connection when a certificate expires
+	expires  time.Time            // when that happens; set before the owner gets the connection
 	peer     *tls.ConnectionState // guarded by mux.mu; nil without TLS
 	once     sync.Once
 	err      error
@@ -42,11 +43,15 @@ func (c *conn) secure(t *tls.Conn) error {
 	c.mux.mu.Lock()
 	c.peer = &state // before the check, so that a concurrent Recheck cannot miss the connection
 	if _, open := c.mux.conns[c]; open && len(ends) > 0 {
-		c.expiry = time.AfterFunc(time.Until(slices.MinFunc(ends, time.Time.Compare)), c.abort)
+		c.expires = slices.MinFunc(ends, time.Time.Compare)
+		c.expiry = time.AfterFunc(time.Until(c.expires), c.abort)
 	}
 	c.mux.mu.Unlock()
 	return c.mux.cfg.CheckPeer(state)
 }
+
+// Expiry returns when the connection is aborted because a certificate expires. It is zero if that never happens.
+func (c *conn) Expiry() time.Time { return c.expires }
 
 // Certified reports whether the peer presented a certificate signed by the CA.
 func (c *conn) Certified() bool {

@@ -244,3 +244,14 @@ func TestPeersWithoutSessions(t *testing.T) {
 		}
 	})
 }
+
+func TestAConnectionTellsTheEarlierExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSessionTest(t, time.Hour, 10*time.Hour)
+
+		c := s.connect(s.client, ProtoRPC, s.serve(s.server))
+		if got, want := c.(*conn).Expiry(), s.server.Expiry(); !got.Equal(want) {
+			t.Errorf("it expires at %v, want %v", got, want)
+		}
+	})
+}

@@ -69,8 +69,7 @@ echo "{\"encrypt\": \"$key\"}" >"$tmp/web3.d/key.json"
 start web3
 patience=30 refused 'the gossip keys differ' as_host web3 ready
 stop "${pid[web3]}"
-invite_web3() { invitation=$(admin invite create -node web3); }
-await 30 'an invitation for web3' invite_web3 # with such short certificates, a connection can end before the reply
+invitation=$(admin invite create -node web3)
 enroll web3 "$invitation" >/dev/null
 start web3
 is "${ip[web3]}" query web1 on-web3.service
