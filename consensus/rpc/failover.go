@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/pkg/wait"
 )
 
 // maxBufferedBytes is the size of the largest response that is read completely before it is passed on. If its server
-// dies meanwhile, the request can be retried unnoticed.
+// dies meanwhile, a read can be retried unnoticed, and a write gets an error instead of half a response.
 const maxBufferedBytes = 256 << 10
 
 // failover is a RoundTripper that tries a list of servers in order.
@@ -126,8 +127,7 @@ func withWaitLeft(req *http.Request, spent time.Duration) *http.Request {
 	return out
 }
 
-// try sends the request to one server. sent is false if the server saw none of it. A short response to a retryable
-// request is buffered.
+// try sends the request to one server. sent is false if the server saw none of it. A short response is buffered.
 func (c *failover) try(ctx context.Context, req *http.Request, addr string, body *reusableBody, policy retryPolicy) (_ *http.Response, sent bool, _ error) {
 	attemptCtx := ctx
 	if policy == retryWrite { // a leader on a dead host never answers
@@ -155,8 +155,11 @@ func (c *failover) try(ctx context.Context, req *http.Request, addr string, body
 	case err == nil && policy != retryNever && resp.Header.Get(behindHeader) != "":
 		resp.Body.Close() // the next server may be up to date
 		err = catalog.ErrBehind
-	case err == nil && policy != retryNever:
+	case err == nil:
 		err = bufferBody(resp, policy)
+	}
+	if err == nil && resp.Header.Get(api.ErrorHeader) == string(api.OutcomeUnknown) {
+		c.f.balancer.fail(addr) // it has lost the leader; if it is revoked, it would lose the next write too
 	}
 	deposed := errors.Is(context.Cause(attemptCtx), errDeposed)
 	if err != nil && ctx.Err() == nil && !body.broken.Load() && !deposed { // otherwise it is not the server's fault

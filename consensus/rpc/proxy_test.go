@@ -176,6 +176,12 @@ func TestServerPortPaths(t *testing.T) {
 // A request moves to the next server, if that is safe, when the first one fails.
 func TestProxyFailover(t *testing.T) {
 	kill := func(n *node, _ http.ResponseWriter, r *http.Request) { n.ln.cut(); <-r.Context().Done() }
+	killInAnswer := func(n *node, w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "4")
+		io.WriteString(w, "ha")
+		http.NewResponseController(w).Flush()
+		n.ln.cut()
+	}
 	for _, tc := range []struct {
 		name   string
 		method string
@@ -190,12 +196,8 @@ func TestProxyFailover(t *testing.T) {
 		{"put, refused", "PUT", "kv/k", true, nil, 200, "ok", 1},
 		{"get, cut before the answer", "GET", "kv/k", false, kill, 200, "ok", 2},
 		{"head, cut before the answer", "HEAD", "kv/k", false, kill, 200, "", 2},
-		{"get, cut in the answer", "GET", "kv/k", false, func(n *node, w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Length", "4")
-			io.WriteString(w, "ha")
-			http.NewResponseController(w).Flush()
-			n.ln.cut()
-		}, 200, "ok", 2},
+		{"get, cut in the answer", "GET", "kv/k", false, killInAnswer, 200, "ok", 2},
+		{"put, cut in the answer", "PUT", "kv/k", false, killInAnswer, 500, "the server was lost; the write may or may not have been applied\n", 1},
 		{"put, cut", "PUT", "kv/k", false, kill, 500, "the server was lost; the write may or may not have been applied\n", 1},
 		{"create session, cut", "PUT", "session/create", false, kill, 500, "the server was lost; the write may or may not have been applied\n", 1},
 		{"renew session, cut", "PUT", "session/renew/x", false, kill, 200, "ok", 2},
@@ -231,6 +233,25 @@ func TestProxyFailover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A revoked server still answers its clients, but the leader drops its connections.
+func TestProxyAvoidsAServerThatLosesWrites(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		revoked := c.ranked(f)[0]
+		revoked.serves(func(w http.ResponseWriter, r *http.Request) {
+			revoked.relay.proxyError(w, r, command.ErrOutcomeUnknown, noServer)
+		})
+
+		for i, want := range []int{500, 200, 200} {
+			w := httptest.NewRecorder()
+			f.ProxyForClient().ServeHTTP(w, httptest.NewRequest("DELETE", "/v1/operator/enrolment/host/s1", nil))
+			if w.Code != want {
+				t.Errorf("request %d: %d %q, want %d", i+1, w.Code, w.Body, want)
+			}
+		}
+	})
 }
 
 func TestProxyWithoutServers(t *testing.T) {
