@@ -188,13 +188,10 @@ func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node strin
 	if err := s.Confirm(c, fmt.Sprintf("This locks %s out, and removes its services.", node)); err != nil {
 		return err
 	}
-	if err := stepDown(c, agent, node); err != nil {
+	if err := stepDown(c.Context, agent, node); err != nil {
 		return err
 	}
-	h, err := agent.RevokeHost(c.Context, node)
-	if client.HasCode(err, api.OutcomeUnknown) {
-		h, err = agent.RevokeHost(c.Context, node) // a revoked server drops the request that went through it
-	}
+	h, err := s.sendRevocation(c.Context, agent, node)
 	if err != nil {
 		return err
 	}
@@ -237,21 +234,5 @@ func (s *commandSet) revokeDatacenter(c *cli.Context, agent *client.Client) erro
 	fmt.Fprintf(s.Stderr, `It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and replace the key.
 If it shared this datacenter's CA, first run "%[1]s tls ca replace".
 `, s.Name, name)
-	return nil
-}
-
-// stepDown moves the leadership to another server if node has it, because the leader does not revoke itself.
-func stepDown(c *cli.Context, agent *client.Client, node string) error {
-	raft, err := agent.RaftConfiguration(c.Context, client.Query{})
-	if err != nil {
-		return err
-	}
-	leads := slices.ContainsFunc(raft.Servers, func(s api.RaftPeer) bool { return s.Leader && strings.EqualFold(s.Node, node) })
-	if !leads || len(raft.Servers) == 1 {
-		return nil
-	}
-	if err := agent.TransferLeader(c.Context, "", ""); err != nil {
-		return fmt.Errorf("%s is the leader, and must hand that over first: %w", node, err)
-	}
 	return nil
 }

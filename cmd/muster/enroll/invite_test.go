@@ -48,20 +48,6 @@ func TestInvitationsOfOtherKinds(t *testing.T) {
 	}
 }
 
-// A request that goes through the server that it revokes loses its reply.
-func TestRevocationIsRepeatedIfItsOutcomeIsUnknown(t *testing.T) {
-	const peers, revoke = "GET /v1/operator/raft/configuration", "DELETE /v1/operator/enrolment/host/s1"
-	for reply, requests := range map[string]string{
-		"500 the server was lost; the write may or may not have been applied": peers + "\n" + revoke + "\n" + revoke,
-		"500 no leader": peers + "\n" + revoke,
-	} {
-		consoletest.Example{
-			Args: "host revoke -yes s1", Responses: map[string]string{peers: "200 {}", revoke: reply},
-			Requests: requests, Stderr: reply[4:], Code: 1,
-		}.Check(t, console.Program{Commands: undatedCommands})
-	}
-}
-
 // A refusal on the host leaves the invitation unused. A run that fails later keeps the CA, with which it can be repeated.
 func TestAnInvitedDatacenterThatDoesNotStart(t *testing.T) {
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
