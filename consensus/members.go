@@ -3,6 +3,8 @@ package consensus
 import (
 	"context"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -130,7 +132,7 @@ func (r *Replica) RemoveServer(ctx context.Context, id string) error {
 }
 
 // DemoteServer makes a voter a non-voter. It does nothing for an unknown ID or a non-voter. Its other errors are those
-// of RemoveServer.
+// of RemoveServer and ConfirmQuorumWithout.
 func (r *Replica) DemoteServer(ctx context.Context, id string) error {
 	if err := r.requireLeader(ctx); err != nil {
 		return err
@@ -151,9 +153,48 @@ func (r *Replica) DemoteServer(ctx context.Context, id string) error {
 	case others == 0:
 		return catalog.Errorf(catalog.Conflict, "server %s is the last one that has a vote", id)
 	}
+	if err := r.ConfirmQuorumWithout(ctx, id); err != nil {
+		return err
+	}
 	return r.reconfigure(ctx, func(node *raft.Raft, wait time.Duration) raft.IndexFuture {
 		return node.DemoteVoter(raft.ServerID(id), 0, wait)
 	})
+}
+
+// ConfirmQuorumWithout waits until a majority of the other voters has answered a new message of this leader. It fails
+// with Unavailable if that takes more than two heartbeat timeouts.
+//
+// Gossip needs seconds to notice a crash. Say s3 crashes, and an operator removes s1 meanwhile. Raft uses the new
+// configuration at once, in which s2 needs s3. So the cluster has no leader until s3 returns.
+func (r *Replica) ConfirmQuorumWithout(ctx context.Context, id string) error {
+	if err := r.requireLeader(ctx); err != nil {
+		return err
+	}
+	voters := slices.DeleteFunc(r.Servers(), func(s Server) bool { return !s.Voter || s.ID == id })
+	node := r.raft.Load()
+	if node == nil || len(voters) == 0 {
+		return nil // the change itself fails, and says why
+	}
+
+	term, start := node.CurrentTerm(), time.Now()
+	var silent []string
+	majorityAnswers := func() bool {
+		silent = nil
+		for _, s := range voters {
+			if s.ID != r.cfg.ID && !r.transport.Contacts().RespondedSince(raft.ServerID(s.ID), term, start) {
+				silent = append(silent, s.Address)
+			}
+		}
+		return len(voters)-len(silent) > len(voters)/2
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, 2*r.cfg.HeartbeatTimeout)
+	defer cancel()
+	if poll(ctx, majorityAnswers) != nil {
+		return catalog.Errorf(catalog.Unavailable, "the other servers could not elect a leader without this one: "+
+			"there is no answer from %s. Try again when they run", strings.Join(silent, " and "))
+	}
+	return nil
 }
 
 // reconfigure makes one configuration change and waits until it is committed.

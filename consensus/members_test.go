@@ -285,3 +285,22 @@ func TestMessageForAnotherMember(t *testing.T) {
 		}
 	})
 }
+
+func TestAVoterStaysIfAnotherHasJustFailed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		l := c.leader()
+		failed, sound := c.others(l)[0], c.others(l)[1]
+		c.isolate(failed, true)
+
+		err := l.DemoteServer(testwait.Context(t), sound.cfg.ID)
+		if want := "there is no answer from " + failed.cfg.Address; catalog.CodeOf(err) != catalog.Unavailable || !strings.Contains(err.Error(), want) {
+			t.Errorf("demote the sound server: %v, want %q", err, want)
+		}
+		put(t, l.Replica, "leads on")
+
+		if err := l.DemoteServer(testwait.Context(t), failed.cfg.ID); err != nil {
+			t.Errorf("demote the failed server: %v", err)
+		}
+	})
+}

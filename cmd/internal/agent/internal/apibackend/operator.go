@@ -51,6 +51,9 @@ func (o *Operator) RemoveServer(ctx context.Context, id string) error {
 			return err
 		}
 	}
+	if err := o.Replica.ConfirmQuorumWithout(ctx, id); err != nil {
+		return err
+	}
 	return o.Replica.RemoveServer(ctx, id)
 }
 
