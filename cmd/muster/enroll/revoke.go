@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func stepDown(ctx context.Context, agent *client.Client, node string) error {
 		if !slices.ContainsFunc(raft.Servers, leads) || len(raft.Servers) == 1 {
 			return nil
 		}
-		if transfers == revokeAttempts {
+		if transfers == revokeAttempts || isRefusal(failure) {
 			return fmt.Errorf("%s is the leader, and must hand that over first: %w", node, failure)
 		}
 
@@ -37,6 +38,12 @@ func stepDown(ctx context.Context, agent *client.Client, node string) error {
 			failure = errors.New("it was elected again")
 		}
 	}
+}
+
+// isRefusal reports whether the agent would answer the same again.
+func isRefusal(err error) bool {
+	answer, is := errors.AsType[*client.Error](err)
+	return is && answer.Status < http.StatusInternalServerError
 }
 
 // sendRevocation revokes a host. A request that goes through that host loses its reply. So it is sent again, and the

@@ -41,6 +41,11 @@ func TestRevocationRepeatsItsSteps(t *testing.T) {
 			Requests:  fourTransfers,
 			Stderr:    "must hand that over first: the agent answered 500: no other server answers",
 		},
+		{
+			Responses: map[string]string{peers: s1Leads, transfer: "403 Permission denied"},
+			Requests:  peers + "\n" + transfer + "\n" + peers,
+			Stderr:    "Permission denied",
+		},
 	} {
 		e.Args, e.Code = "host revoke -yes s1", 1
 		e.Check(t, console.Program{Commands: undatedCommands})
