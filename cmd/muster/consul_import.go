@@ -23,12 +23,12 @@ func (s *commandSet) consulImportCommand() *cli.Command {
 		ArgsUsage: "SNAPSHOT-FILE | -from ADDRESS",
 		Description: "Reads a file of \"consul snapshot save\", or takes a snapshot of a running Consul. IDs and secrets stay the same.\n" +
 			"The import adds what muster lacks, and can be repeated. It skips what the sync copies, and keys that have moved to muster.\n" +
-			"The exit code is 1 if a row differs or is refused.",
+			"The exit code is 1 if an entry differs or is refused.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "from", Usage: "read from the Consul agent at `ADDRESS` instead of a file"},
 			&cli.StringFlag{Name: "consul-token-file", Usage: "with -from: a management token of Consul is in `FILE`"},
 			console.SwitchFlag("dry-run", "print what would happen, and change nothing"),
-			console.SwitchFlag("overwrite", "replace rows that differ in muster, except locked keys"),
+			console.SwitchFlag("overwrite", "replace entries that differ in muster, except locked keys"),
 			console.SwitchFlag("without-acls", "leave out policies, roles, auth methods and tokens"),
 			console.SwitchFlag("take-over", "after the sync: import only the external nodes that it has copied"),
 			console.FormatFlag(),
