@@ -135,6 +135,7 @@ func TestAgentAcceptsWhatItPrints(t *testing.T) {
 	a := startAgent(t, "", aclFile(`, "tokens": {"initial_management": "`+rootToken+`", "default": "`+rootToken+`"}`))
 	a.awaitRoot()
 	a.awaitLatestLevel()
+	a.shows("/v1/health/node/n1", 200, "serfHealth") // a session needs it
 
 	for _, c := range roundTrips {
 		var created struct{ ID string }
