@@ -87,7 +87,7 @@ func (r *Replica) syncLeadership(node *raft.Raft) {
 // establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
 // it fails, the next event or tick retries.
 //
-// It waits for the end of a transfer. The target runs for election with the log that it has, and the barrier would make
+// It does nothing during a transfer. The target runs for election with the log that it has, and the barrier would make
 // every other log longer. The target would lose, and the cluster would have no leader until the next election.
 func (r *Replica) establish(node *raft.Raft) bool {
 	if r.transfers.isElecting() {

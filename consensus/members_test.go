@@ -294,7 +294,8 @@ func TestAVoterStaysIfAnotherHasJustFailed(t *testing.T) {
 		c.isolate(failed, true)
 
 		err := l.DemoteServer(testwait.Context(t), sound.cfg.ID)
-		if want := "there is no answer from " + failed.cfg.Address; catalog.CodeOf(err) != catalog.Unavailable || !strings.Contains(err.Error(), want) {
+		want := "there is no answer from " + failed.cfg.Address
+		if catalog.CodeOf(err) != catalog.Unavailable || !strings.Contains(err.Error(), want) {
 			t.Errorf("demote the sound server: %v, want %q", err, want)
 		}
 		put(t, l.Replica, "leads on")

@@ -152,7 +152,8 @@ func TestLogStandsStillWhileTheTargetIsElected(t *testing.T) {
 		before := node.LastIndex()
 
 		c.freeze(target) // so the election lasts until its timeout
-		err := l.transfers.triggerElection(t.Context(), node, node.CurrentTerm(), raft.ServerID(target.cfg.ID), raft.ServerAddress(target.cfg.Address))
+		id, address := raft.ServerID(target.cfg.ID), raft.ServerAddress(target.cfg.Address)
+		err := l.transfers.triggerElection(t.Context(), node, node.CurrentTerm(), id, address)
 		if err == nil {
 			t.Fatal("a frozen server has taken over")
 		}

@@ -58,7 +58,8 @@ func (s *commandSet) sendRevocation(ctx context.Context, agent *client.Client, n
 		h, err = agent.RevokeHost(ctx, node)
 	}
 	if err != nil {
-		return h, fmt.Errorf("%[1]s may be revoked. To be sure, run `%[2]s host revoke %[1]s` again, on a host other than %[1]s: %[3]w", node, s.Name, err)
+		advice := fmt.Sprintf("run `%s host revoke %s` again, on a host other than %s", s.Name, node, node)
+		return h, fmt.Errorf("%s may be revoked. To be sure, %s: %w", node, advice, err)
 	}
 	return h, nil
 }
