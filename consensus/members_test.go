@@ -292,6 +292,7 @@ func TestAVoterStaysIfAnotherHasJustFailed(t *testing.T) {
 		l := c.leader()
 		failed, sound := c.others(l)[0], c.others(l)[1]
 		c.isolate(failed, true)
+		time.Sleep(time.Millisecond) // virtual time stands still, so its last answer could count as a new one
 
 		err := l.DemoteServer(testwait.Context(t), sound.cfg.ID)
 		want := "there is no answer from " + failed.cfg.Address
