@@ -55,6 +55,7 @@ func TestKindsAndLevels(t *testing.T) {
 		5: {"SetHold": 35, "LiftHold": 36, "ChangeLogins": 67, "CopyACL": 68},
 		6: {"GrantTag": 33},
 		7: {}, // it adds only rules and fields
+		8: {}, // it adds only rules and fields
 	}
 	for _, c := range All() {
 		name, level := reflect.TypeOf(c).Elem().Name(), c.Spec().Feature.level

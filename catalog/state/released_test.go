@@ -92,6 +92,21 @@ func editedAtLevel5(t *testing.T) *State {
 	return s
 }
 
+// atLevel8 adds a late check, a revoked server, and the floor of a folder.
+func atLevel8(t *testing.T) *State {
+	t.Helper()
+	s := editedAtLevel5(t)
+	apply(t, s, &command.SetLevel{Level: 8, Lineage: catalog.Lineage{2}})
+
+	late := &catalog.Check{ID: "fast", ServiceID: "web4", Status: catalog.Passing, Condition: health.Late}
+	apply(t, s, instance("n4", "10.0.0.4", "web4", "web", late), &command.ChangeEnrolment{RevokeHost: "s1"})
+
+	for n := range maxTombstones + 1 {
+		writeAndDelete(t, s, fmt.Sprint("jobs/", n))
+	}
+	return s
+}
+
 // recordsOf lists the records of a state's snapshot.
 func recordsOf(t *testing.T, s *State) string {
 	t.Helper()
@@ -138,6 +153,7 @@ func TestSnapshotsAndDigestsKeepTheirBytes(t *testing.T) {
 		{"testdata/level4_sums.txt", atLevel4(t), sumsOf},
 		{"testdata/level5_sums.txt", atLevel5(t), sumsOf},
 		{"testdata/level5_edited_sums.txt", editedAtLevel5(t), sumsOf},
+		{"testdata/level8_sums.txt", atLevel8(t), sumsOf},
 	} {
 		want, err := os.ReadFile(tc.file)
 		if err != nil {
