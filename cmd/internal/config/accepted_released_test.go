@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Release 0.3.0 wrote these files. Together they have every field.
+// Release 0.4.0 wrote the file "unused", and 0.3.0 the others. Together they have every field.
 func TestReleasedAcceptedFilesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 	file := func(name, line string) acceptedFile {
@@ -26,7 +26,21 @@ func TestReleasedAcceptedFilesKeepTheirBytes(t *testing.T) {
 		strict   = file("agent.json", `{"strict_service_files": true}`)
 		api      = file("api.json", `{"service": {"name": "api", "port": 1}}`)
 		db       = file("db.json", `{"service": {"name": "db", "port": 2}}`)
+		first    = file("a.json", `{"services": [{"name": "api"}, {"name": "db"}], "check": {"name": "disk", "ttl": "1h"}}`)
+		second   = file("b.json", `{"service": {"name": "db", "port": 2}, "check": {"name": "disk", "ttl": "2h"}}`)
 	)
+	second.Unused = []unitID{{NodeCheck: "disk"}, {Service: "db"}}
+
+	// If the same flags got another hash, an upgraded agent would not fall back on its accepted files.
+	flags := LoadOptions{
+		Paths: []string{"/mnt/muster.d"},
+		Texts: []string{`log_level = "info"`},
+		Flags: map[string]any{
+			"data_dir": "/mnt/data", "server": true, "bootstrap_expect": 1, "node_name": "db1", "bind_addr": "127.0.0.1",
+			"recursors": []string{"127.0.0.2", "127.0.0.3"}, "node_meta": map[string]string{"rack": "a"},
+		},
+	}
+
 	for name, want := range map[string]accepted{
 		"reloaded": {
 			Settings:    []acceptedFile{reloaded},
@@ -42,6 +56,10 @@ func TestReleasedAcceptedFilesKeepTheirBytes(t *testing.T) {
 			Settings:    []acceptedFile{withoutText(strict)},
 			Definitions: []acceptedFile{withoutText(api)},
 			Strict:      true,
+		},
+		"unused": {
+			Definitions: []acceptedFile{first, second},
+			Flags:       flags.flagsHash(),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
