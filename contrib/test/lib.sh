@@ -153,7 +153,7 @@ build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 
 # The commit of the last release.
 # shellcheck disable=SC2034 # for the scripts that source this file
-last_release=2cdca254
+last_release=2f50c71c
 
 # program_of_release COMMIT: prints the path of a release's program. It builds that from the history, once for each $BUILD_DIR.
 program_of_release() {

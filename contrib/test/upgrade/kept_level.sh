@@ -41,7 +41,7 @@ upgrade_and_keep_level() {
   halt_host s3
   lead s2
   write_everything
-  expect_new_feature_refused
+  expect_new_feature_off
   expect_kept_level s1 s2 c1
   boot s3 new
   await 90 'the cluster is healthy' at s1 operator autopilot health
@@ -101,10 +101,17 @@ write_everything() {
   is "${ip[c1]}" query c2 web.service
 }
 
-# A check with only a path needs level 7.
-expect_new_feature_refused() {
-  [ "$old_level" -lt 7 ] || return 0
-  refused max_level at c1 services register <(echo '{"service": {"name": "path", "port": 80, "check": {"http": "/", "interval": "1s"}}}')
+# Below level 8, an instance that hangs stays in DNS until its check times out.
+expect_new_feature_off() {
+  if old_knows_lateness; then return; fi
+  start_fast_service
+
+  kill -STOP "${backends[0]}"
+  if poll 5 192.0.2.2 query s1 fast.service; then fail "an instance is late at level $old_level"; fi
+  is 2 count_addresses c1 fast.service
+
+  kill -CONT "${backends[0]}"
+  stop_fast_service
 }
 
 # contents prints what the servers and a client hold, without the rows that the load changes.

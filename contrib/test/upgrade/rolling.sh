@@ -87,6 +87,7 @@ use_new_level_beside_old_client() {
 # web_server ADDRESS PORT is a Python program. Unlike "-m http.server", it looks up no host name.
 web_server='
 import http.server, socketserver, sys
+socketserver.TCPServer.allow_reuse_address = True # an earlier scenario leaves connections in TIME_WAIT
 socketserver.TCPServer((sys.argv[1], int(sys.argv[2])), http.server.SimpleHTTPRequestHandler).serve_forever()'
 
 # register_fast HOST N PORT: registers an instance of the service fast. Its check asks a port of the host.
@@ -95,20 +96,38 @@ register_fast() {
   write_json "$1" /v1/agent/service/register "{\"Name\": \"fast\", \"ID\": \"fast$2\", \"Address\": \"192.0.2.$2\", \"Check\": $check}"
 }
 
-be_late_beside_old_client() {
-  local n backends=()
-  step 'a late instance leaves the answers of new agents, and returns when its agent goes back'
+# start_fast_service: c1 gets two instances of the service fast. It sets backends to their pids.
+start_fast_service() {
+  local n
+  backends=()
   for n in 1 2; do
     spawn "backend$n" python3 -c "$web_server" "${ip[c1]}" "808$n"
     backends+=($!)
     register_fast c1 $n "808$n"
   done
   is 2 count_addresses s1 fast.service
+}
+
+stop_fast_service() {
+  local n
+  for n in 1 2; do write_json c1 "/v1/agent/service/deregister/fast$n" ''; done
+  stop "${backends[@]}"
+}
+
+old_knows_lateness() { [ "$old_level" -ge 8 ]; }
+
+be_late_beside_old_client() {
+  step 'a late instance leaves the answers of agents that know lateness, and returns after its agent goes back'
+  start_fast_service
 
   kill -STOP "${backends[0]}"
   is 192.0.2.2 query s1 fast.service
   is 192.0.2.2 query c1 fast.service
-  is 2 count_addresses c2 fast.service
+  if old_knows_lateness; then
+    is 192.0.2.2 query c2 fast.service
+  else
+    is 2 count_addresses c2 fast.service
+  fi
   is 2 read_json s1 '/v1/health/service/fast?passing' length
   expect_no_alarm c1 c2
 
@@ -118,8 +137,7 @@ be_late_beside_old_client() {
   is 1s read_json c1 /v1/agent/checks '."service:fast1".Interval'
 
   switch c1 new
-  for n in 1 2; do write_json c1 "/v1/agent/service/deregister/fast$n" ''; done
-  stop "${backends[@]}"
+  stop_fast_service
 }
 
 upgrade_last_client() {

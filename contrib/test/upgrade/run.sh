@@ -19,7 +19,7 @@ setup ''
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
 
-lower_release=c9809584
+lower_release=2cdca254
 from=("$last_release" ${UPGRADE_FULL:+"$lower_release"})
 for release in "${from[@]}"; do
   step "build $release"
