@@ -22,7 +22,7 @@ const (
 	consul      = "Consul"
 )
 
-// defaultInterval is the pace of a check that names no interval. Only this tree has such checks.
+// defaultInterval is the pace of a check that names no interval. Consul has no such checks.
 const defaultInterval = time.Second
 
 // program is a running cluster of one program. Its first client probes, and its last client is asked.
@@ -35,7 +35,7 @@ type program struct {
 
 // check returns an HTTP check as a user of the program writes it.
 func (p *program) check(address string, interval time.Duration) map[string]any {
-	if p.name == thisTree && interval == defaultInterval {
+	if p.name != consul && interval == defaultInterval {
 		return map[string]any{"http": "/health"}
 	}
 	return map[string]any{"http": "http://" + address + "/health", "interval": interval.String()}

@@ -58,10 +58,7 @@ func measureFailures(ctx context.Context, programs []*program, o options) ([]*fa
 	for _, p := range programs {
 		for _, interval := range []time.Duration{defaultInterval, 10 * time.Second} {
 			f := &failures{Name: fmt.Sprintf("%s, %v", p.name, interval), trials: make([]map[string]outcome, o.trials)}
-			switch {
-			case interval == defaultInterval && p.name == lastRelease:
-				continue
-			case interval == defaultInterval && p.name == thisTree:
+			if interval == defaultInterval && p.name != consul {
 				f.Name = p.name + ", default"
 			}
 			all = append(all, f)
