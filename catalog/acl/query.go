@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/catalog/internal/btree"
 )
 
 // Token returns a token with the names of its policies and roles.
@@ -101,7 +103,7 @@ func (t Tables) Roles(policy string) iter.Seq[Role] {
 // Expired returns the accessors of up to limit expired tokens. The leader deletes them.
 func (t Tables) Expired(now time.Time, limit int) []string {
 	var accessors []string
-	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
+	for key := range btree.Prefix(t.references, string(ofExpiry)+"\x00") {
 		if len(accessors) == limit || key >= expiryKey(now.Add(time.Second)) {
 			break
 		}
@@ -115,7 +117,7 @@ func (t Tables) Expired(now time.Time, limit int) []string {
 
 // NextExpiry returns the earliest expiration time, which may be past. ok is false if no token expires.
 func (t Tables) NextExpiry() (at time.Time, ok bool) {
-	for key := range t.references.Prefix(string(ofExpiry) + "\x00") {
+	for key := range btree.Prefix(t.references, string(ofExpiry)+"\x00") {
 		row, _ := t.tokens.Get(key[len(expiryKey(at)):])
 		return *row.ExpirationTime, true
 	}
@@ -138,7 +140,7 @@ func (t Tables) HasSecret(secret string) bool {
 func (t Tables) referrers(of kind, id string, by kind) iter.Seq[string] {
 	prefix := referencesTo(of, id, by)
 	return func(yield func(string) bool) {
-		for key := range t.references.Prefix(prefix) {
+		for key := range btree.Prefix(t.references, prefix) {
 			if !yield(strings.TrimPrefix(key, prefix)) {
 				return
 			}

@@ -243,7 +243,7 @@ func diff[V Row](was, now btree.Map[V], removed, added func(Row)) {
 			}
 		}
 	}
-	now.Diff(was, ifWritten(removed), ifWritten(added))
+	btree.Diff(was, now, ifWritten(removed), ifWritten(added))
 }
 
 // Canonical returns the token without its secret and derived fields. That form is the same on servers and clients.

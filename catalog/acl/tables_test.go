@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/internal/btree"
+
 	"pgregory.net/rapid"
 )
 
@@ -269,22 +271,22 @@ func TestApplyRefuses(t *testing.T) {
 // indexes returns everything that a version holds, by key.
 func (t Tables) indexes() map[string]any {
 	all := map[string]any{"bootstrapped": t.bootstrapped}
-	for k, v := range t.tokens.Prefix("") {
+	for k, v := range btree.Prefix(t.tokens, "") {
 		all["token "+k] = *v
 	}
-	for k, v := range t.secrets.Prefix("") {
+	for k, v := range btree.Prefix(t.secrets, "") {
 		all["secret "+k] = v.AccessorID
 	}
-	for k, v := range t.policies.Prefix("") {
+	for k, v := range btree.Prefix(t.policies, "") {
 		all["policy "+k] = *v
 	}
-	for k, v := range t.roles.Prefix("") {
+	for k, v := range btree.Prefix(t.roles, "") {
 		all["role "+k] = *v
 	}
-	for k, v := range t.names.Prefix("") {
+	for k, v := range btree.Prefix(t.names, "") {
 		all["name "+k] = v
 	}
-	for k := range t.references.Prefix("") {
+	for k := range btree.Prefix(t.references, "") {
 		all["reference "+k] = true
 	}
 	return all

@@ -30,7 +30,7 @@ func TestMapAgainstModel(t *testing.T) {
 			m, model[key] = m.With(key, step), step
 		}
 		var removed, added int
-		m.Diff(before, func(v int) { removed += v }, func(v int) { added += v })
+		Diff(before, m, func(v int) { removed += v }, func(v int) { added += v })
 		if removed != old || added != model[key] || (m == before) != (old == model[key]) {
 			t.Fatalf("step %d: removed %d and added %d, want %d and %d", step, removed, added, old, model[key])
 		}
@@ -41,8 +41,8 @@ func TestMapAgainstModel(t *testing.T) {
 	for range 3000 {
 		write(strconv.Itoa(rng.IntN(3000)), rng.IntN(5) == 0)
 	}
-	if m.tree.height() < 3 {
-		t.Fatalf("the tree has only %d levels", m.tree.height())
+	if m.keys.height() < 3 {
+		t.Fatalf("the tree has only %d levels", m.keys.height())
 	}
 	for _, key := range rng.Perm(3000) {
 		write(strconv.Itoa(key), true)
@@ -57,7 +57,7 @@ func TestMapAgainstModel(t *testing.T) {
 		for _, m := range []Map[int]{v.m, b.Map()} {
 			for _, prefix := range []string{"", "1", "27", "x"} {
 				var got []string
-				for key, value := range m.Prefix(prefix) {
+				for key, value := range Prefix(m, prefix) {
 					if found, ok := m.Get(key); !ok || found != value || value != v.model[key] {
 						t.Fatalf("key %s: listed %d, found %d, want %d", key, value, found, v.model[key])
 					}
@@ -69,7 +69,7 @@ func TestMapAgainstModel(t *testing.T) {
 				}
 			}
 			var added []int
-			m.Diff(Map[int]{}, func(v int) { t.Errorf("%d removed from an empty map", v) }, func(v int) { added = append(added, v) })
+			Diff(Map[int]{}, m, func(v int) { t.Errorf("%d removed from an empty map", v) }, func(v int) { added = append(added, v) })
 			slices.Sort(added)
 			if _, ok := m.Get("x"); ok || m.Len() != len(keys) || !slices.Equal(added, slices.Sorted(m.Values())) {
 				t.Fatalf("%d keys and %d added, want %d", m.Len(), len(added), len(keys))
