@@ -70,7 +70,7 @@ func wrapACLError(err error) error {
 }
 
 // ACL returns tokens, policies and roles. Client agents hold hashes instead of secrets.
-func (s *Snapshot) ACL() acl.Tables { return tablesOf(s).acl }
+func (s *Snapshot) ACL() acl.Tables { return scalarsOf(s).acl }
 
 // TokensIndex returns the query index of all tokens. Tokens show the names of their policies and roles, so those move
 // it too.

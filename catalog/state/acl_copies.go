@@ -94,7 +94,7 @@ func (t *tx) keepOwnACL(newLevel int) {
 
 // ACLSource returns where this datacenter's copies of tokens come from. It is nil if that is not decided, and on client
 // agents.
-func (s *Snapshot) ACLSource() *catalog.ACLSource { return tablesOf(s).aclSource }
+func (s *Snapshot) ACLSource() *catalog.ACLSource { return scalarsOf(s).aclSource }
 
 // ACLSourceChanged returns a channel that closes when the result of ACLSource may have changed.
 func (s *Snapshot) ACLSourceChanged() <-chan struct{} { return s.watch(watchACLSource()) }
@@ -103,7 +103,7 @@ func (s *Snapshot) ACLSourceChanged() <-chan struct{} { return s.watch(watchACLS
 // enrolled hosts are not among them: a host that may register services here must not do so elsewhere.
 func (s *Snapshot) GlobalACL(earlier acl.Tables) acl.Delta {
 	var ofHosts map[string]bool
-	return tablesOf(s).acl.DeltaFrom(earlier, func(id string) bool {
+	return scalarsOf(s).acl.DeltaFrom(earlier, func(id string) bool {
 		if ofHosts == nil {
 			ofHosts = map[string]bool{}
 			for h := range tablesOf(s).hosts.all() {

@@ -40,11 +40,11 @@ func applySetAutopilot(t *tx, c *command.SetAutopilot) (command.Result, error) {
 // Autopilot returns the autopilot settings, or the defaults if they were never set.
 func (s *Snapshot) Autopilot() (catalog.Autopilot, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchAutopilot())}
-	if tablesOf(s).autopilot == nil {
+	if scalarsOf(s).autopilot == nil {
 		return catalog.DefaultAutopilot(), m
 	}
-	m.Index = max(m.Index, tablesOf(s).autopilot.ModifyIndex)
-	return *tablesOf(s).autopilot, m
+	m.Index = max(m.Index, scalarsOf(s).autopilot.ModifyIndex)
+	return *scalarsOf(s).autopilot, m
 }
 
 func datacentersRow() descriptor {
@@ -103,8 +103,8 @@ func (t *tx) setDatacenters(known []catalog.Datacenter, stopped []catalog.Stoppe
 // Datacenters returns the replicated list of remote datacenters. It is nil before level 2.
 func (s *Snapshot) Datacenters() (*catalog.Datacenters, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchDatacenters())}
-	if tablesOf(s).datacenters != nil {
-		m.Index = max(m.Index, tablesOf(s).datacenters.ModifyIndex)
+	if scalarsOf(s).datacenters != nil {
+		m.Index = max(m.Index, scalarsOf(s).datacenters.ModifyIndex)
 	}
-	return tablesOf(s).datacenters, m
+	return scalarsOf(s).datacenters, m
 }

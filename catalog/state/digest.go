@@ -45,7 +45,7 @@ type Stored struct {
 }
 
 // Stored returns the size of the rows. A client has no keys.
-func (s *Snapshot) Stored() Stored { return tablesOf(s).sums.stored }
+func (s *Snapshot) Stored() Stored { return scalarsOf(s).sums.stored }
 
 // rowOverhead is the memory that a row takes besides its canonical form.
 const rowOverhead = 100
@@ -66,7 +66,7 @@ func (s *rowSums) upTo(last audience) (sum uint64) {
 
 // FeedDigest returns the digest of the rows that a follower of the given level holds.
 func (s *Snapshot) FeedDigest(level int) uint64 {
-	return tablesOf(s).sums.upTo(followersOf(level))
+	return scalarsOf(s).sums.upTo(followersOf(level))
 }
 
 // hasher hashes rows for one goroutine. A nil hasher does nothing, because trial batches need no digest.

@@ -346,18 +346,18 @@ func applySetZoneKeys(t *tx, c *command.SetZoneKeys) (command.Result, error) {
 }
 
 // ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
-func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return tablesOf(s).zoneKeys }
+func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return scalarsOf(s).zoneKeys }
 
 // ZoneKeysRestored reports whether the keys come from a restored snapshot.
 func (s *Snapshot) ZoneKeysRestored() bool {
-	return tablesOf(s).zoneKeys != nil && tablesOf(s).zoneKeys.ModifyIndex < s.versionIndex(resRestored)
+	return scalarsOf(s).zoneKeys != nil && scalarsOf(s).zoneKeys.ModifyIndex < s.versionIndex(resRestored)
 }
 
 // ZoneKeys is ZoneKeySet with its query index.
 func (s *Snapshot) ZoneKeys() (*zonekeys.Set, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchZoneKeys())}
-	if tablesOf(s).zoneKeys != nil {
-		m.Index = max(m.Index, tablesOf(s).zoneKeys.ModifyIndex)
+	if scalarsOf(s).zoneKeys != nil {
+		m.Index = max(m.Index, scalarsOf(s).zoneKeys.ModifyIndex)
 	}
-	return tablesOf(s).zoneKeys, m
+	return scalarsOf(s).zoneKeys, m
 }

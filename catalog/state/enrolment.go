@@ -270,7 +270,7 @@ func (t *tables) hostNamed(node string) *enrolment.Host {
 }
 
 // Trust returns the cluster's CAs with their private keys. It is nil if the servers have none, and on client agents.
-func (s *Snapshot) Trust() *enrolment.Trust { return tablesOf(s).trust }
+func (s *Snapshot) Trust() *enrolment.Trust { return scalarsOf(s).trust }
 
 // TrustChanged returns a channel that closes when the CAs or the links may have changed, or a host may have been revoked.
 func (s *Snapshot) TrustChanged() <-chan struct{} { return s.watch(watchTrust()) }
@@ -325,8 +325,8 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		} else {
 			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule)
 		}
-		if tablesOf(s).aclSource.EverCopied() || tablesOf(s).aclSource != nil && !c.hasACL {
-			p.record(recordACLSource, new(tablesOf(s).aclSource.Next())) // the last record counts; its version refuses plans from before the restore
+		if scalarsOf(s).aclSource.EverCopied() || scalarsOf(s).aclSource != nil && !c.hasACL {
+			p.record(recordACLSource, new(scalarsOf(s).aclSource.Next())) // the last record counts; its version refuses plans from before the restore
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})

@@ -52,7 +52,7 @@ func levelRow() descriptor {
 }
 
 // Level returns the version of the rules in effect; see [catalog.Level].
-func (s *Snapshot) Level() int { return tablesOf(s).level }
+func (s *Snapshot) Level() int { return scalarsOf(s).level }
 
 func lineageRow() descriptor {
 	return &singleDescriptor[catalog.Lineage]{
@@ -80,7 +80,7 @@ func applySetLineage(t *tx, c *command.SetLineage) (command.Result, error) {
 }
 
 // Lineage returns the state's lineage, or zero if none is set.
-func (s *Snapshot) Lineage() catalog.Lineage { return tablesOf(s).lineage }
+func (s *Snapshot) Lineage() catalog.Lineage { return scalarsOf(s).lineage }
 
 // branchLineage derives the lineage that branches from l at index. The result is never zero, even if l is.
 func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
@@ -89,16 +89,16 @@ func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
 }
 
 // Ancestry returns the lineage of the state and its origins.
-func (s *Snapshot) Ancestry() catalog.Ancestry { return tablesOf(s).ancestry() }
+func (s *Snapshot) Ancestry() catalog.Ancestry { return scalarsOf(s).ancestry() }
 
 // LineageChanged returns a channel that closes when the lineage may have changed.
 func (s *Snapshot) LineageChanged() <-chan struct{} { return s.watch(watchLineage()) }
 
-func (t *tables) ancestry() catalog.Ancestry {
+func (t *scalars) ancestry() catalog.Ancestry {
 	return catalog.Ancestry{Level: t.level, Lineage: t.lineage, Origins: t.origins}
 }
 
-func (t *tables) setAncestry(h catalog.Ancestry) {
+func (t *scalars) setAncestry(h catalog.Ancestry) {
 	t.level, t.lineage, t.origins = h.Level, h.Lineage, h.Origins
 }
 
@@ -109,7 +109,7 @@ func (s *State) RestoreAs(r io.Reader, index uint64, h catalog.Ancestry) error {
 	if n := len(h.Origins); n > 0 && h.Origins[n-1].Index == 0 {
 		h.Origins[n-1].Index = index
 	}
-	return restoreAt(s, r, index, func(t *tables) { t.setAncestry(h) })
+	return restoreAt(s, r, index, func(t *scalars) { t.setAncestry(h) })
 }
 
 // Continue starts a new lineage from the current rows at a higher index. All query indexes rise to it.

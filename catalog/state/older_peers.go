@@ -77,7 +77,7 @@ func (t *tables) computeMixTag() uint64 {
 // MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of level 3
 // treat a server that gossips a different tag as having different data, so it must be computed as they do.
 // Later ones compare a [Digest].
-func (s *Snapshot) MixTag() uint64 { return tablesOf(s).mixTag }
+func (s *Snapshot) MixTag() uint64 { return scalarsOf(s).mixTag }
 
 // ChangedIndex returns the index of the last change to the rows that level 2 or 3 adds to the feed, or 0. Followers of
 // level 3 compare it with their own, to detect a copy that an older release made without these rows.

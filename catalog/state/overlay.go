@@ -185,8 +185,8 @@ func (d *derived) extend(l *layer) *derived {
 		}
 	}
 
-	rows.batch = tablesOf(d.from).batch
-	rows.zone = tablesOf(d.from).zone
+	rows.batch = scalarsOf(d.from).batch
+	rows.zone = scalarsOf(d.from).zone
 	snapshot.rows = &rows
 	next.failures = failures
 	next.touched = t.touched

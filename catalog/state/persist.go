@@ -24,9 +24,10 @@ const (
 
 // Persist writes every row. [State.Restore] builds an equal state from the output.
 func (s *Snapshot) Persist(w io.Writer) error {
+	rows := tablesOf(s)
 	return s.persist(w, func(p *persister) {
 		for _, d := range schema.all {
-			d.persist(p, tablesOf(s), serversOnly)
+			d.persist(p, rows, serversOnly)
 		}
 	})
 }

@@ -94,7 +94,7 @@ func (r *recentRows) since(batch uint64) (rows []recentRow, ok bool) {
 }
 
 // Version returns a number that grows with each version of the rows.
-func (s *Snapshot) Version() uint64 { return tablesOf(s).batch }
+func (s *Snapshot) Version() uint64 { return scalarsOf(s).batch }
 
 // ChangedInstances names the instances of a service that may have changed or been removed since a [Snapshot.Version].
 // The list may include instances of other services. ok is false if there are more than limit, if that version is too

@@ -21,18 +21,9 @@ type Recorder interface {
 func (s *State) Record(r Recorder) { s.recorder = r }
 
 // Write is one change of a row. Old is nil for a new row, and New for a removed one.
+//
+// It has no methods, because each package that reaches a [State] would compile them for every kind of row.
 type Write[T any] struct{ Old, New *T }
-
-// Changed reports whether the row was written.
-func (w Write[T]) Changed() bool { return w.Old != w.New }
-
-// Row returns the new row, or the removed one.
-func (w Write[T]) Row() *T {
-	if w.New != nil {
-		return w.New
-	}
-	return w.Old
-}
 
 // Writes lists changed rows in the order of their changes. A row can appear several times.
 type Writes struct {

@@ -168,10 +168,10 @@ func (s *Snapshot) RestoredIndex() uint64 { return s.versionIndex(resRestored) }
 // but the applied index and every query index rise to index, so all blocking queries return. The state continues under
 // a new lineage. The same bytes at the same index give equal states.
 func (s *State) RestoreAt(r io.Reader, index uint64) error {
-	return restoreAt(s, r, index, func(t *tables) { t.lineage = branchLineage(t.lineage, index) })
+	return restoreAt(s, r, index, func(t *scalars) { t.lineage = branchLineage(t.lineage, index) })
 }
 
-func restoreAt(s *State, r io.Reader, index uint64, name func(*tables)) error {
+func restoreAt(s *State, r io.Reader, index uint64, name func(*scalars)) error {
 	s.batch++
 	t := newTables()
 	t.batch = s.batch
@@ -183,7 +183,7 @@ func restoreAt(s *State, r io.Reader, index uint64, name func(*tables)) error {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
 	t.raiseIndexes(index)
-	name(t)
+	name(&t.scalars)
 	t.resetZoneIndex(index)
 	replaceTables(s, t, index, func() { s.watches.notifyAll(t.batch) })
 	return nil

@@ -34,23 +34,29 @@ type tables struct {
 	hosts        table[enrolment.Host]
 	methods      table[acl.StoredMethod]
 	bindingRules table[acl.BindingRule]
-	trust        *enrolment.Trust // nil: the servers have no CA
-	acl          acl.Tables
-	aclSource    *catalog.ACLSource   // nil: never set
-	autopilot    *catalog.Autopilot   // nil: never set
-	datacenters  *catalog.Datacenters // nil: never set
-	zoneKeys     *zonekeys.Set        // nil: the DNS zones are not signed
-	zone         *catalog.Zone        // nil before catalog.LevelDNS
-	lineage      catalog.Lineage
-	level        int    // see catalog.Level
-	mixTag       uint64 // see MixTag
-	origins      []catalog.Origin
+	usages       table[dynamic.Usage] // derived from records, and not persisted
+
+	scalars
+}
+
+// scalars is the part of [tables] that holds no [table]. Other packages may reach its type; see [tablesOf].
+type scalars struct {
+	trust       *enrolment.Trust // nil: the servers have no CA
+	acl         acl.Tables
+	aclSource   *catalog.ACLSource   // nil: never set
+	autopilot   *catalog.Autopilot   // nil: never set
+	datacenters *catalog.Datacenters // nil: never set
+	zoneKeys    *zonekeys.Set        // nil: the DNS zones are not signed
+	zone        *catalog.Zone        // nil before catalog.LevelDNS
+	lineage     catalog.Lineage
+	level       int    // see catalog.Level
+	mixTag      uint64 // see MixTag
+	origins     []catalog.Origin
 
 	// The rest is not persisted.
-	batch      uint64               // the batch that wrote this version
-	usages     table[dynamic.Usage] // derived from records
-	dedupBytes int                  // total cost of the dedup entries
-	sums       rowSums              // over all rows in tables
+	batch      uint64  // the batch that wrote this version
+	dedupBytes int     // total cost of the dedup entries
+	sums       rowSums // over all rows in tables
 }
 
 // recordKind identifies a kind of row in snapshots and digests. The values must never change.

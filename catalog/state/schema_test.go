@@ -27,7 +27,8 @@ func TestEveryTableHasADescriptor(t *testing.T) {
 	s := atLevel5(t)
 	apply(t, s, laterWrites()...)
 	fields := reflect.ValueOf(tablesOf(restoredFrom(t, s).Snapshot())).Elem()
-	for field, value := range fields.Fields() {
+	for _, field := range reflect.VisibleFields(fields.Type()) {
+		value := fields.FieldByIndex(field.Index)
 		rows, isTable := reflect.NewAt(field.Type, value.Addr().UnsafePointer()).Interface().(interface{ len() int })
 		if value.IsZero() || isTable && rows.len() == 0 {
 			t.Errorf("tables.%s is empty after a restore: it needs a descriptor in newSchema, and a command in laterWrites", field.Name)

@@ -25,8 +25,17 @@ type Snapshot struct {
 // tablesOf returns a snapshot's rows.
 //
 // Go compiles all generic tables again in each package that can reach their type, which takes seconds per package. So
-// no field or method signature of an exported type leads to [tables].
+// no field or method signature of an exported type leads to [tables], and neither does the body of a method that
+// another package can inline. This call and one more already make a method too large for that. A method that only
+// reads a field uses [scalarsOf]. The stage "build" of .ci/run checks the result.
+//
+//go:noinline
 func tablesOf(s *Snapshot) *tables { return s.rows.(*tables) }
+
+// scalarsOf returns what a snapshot has besides its tables.
+//
+//go:noinline
+func scalarsOf(s *Snapshot) *scalars { return &s.rows.(*tables).scalars }
 
 // QueryIndex says when a query's result last changed, and when to query again.
 type QueryIndex struct {

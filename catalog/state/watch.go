@@ -101,7 +101,7 @@ func (b *bucket) wake() {
 
 // watch returns a channel that closes when the snapshot's data for key may have changed.
 func (s *Snapshot) watch(key watchKey) <-chan struct{} {
-	return s.generation.state.watches.channel(key, tablesOf(s).batch, s.generation.layer)
+	return s.generation.state.watches.channel(key, scalarsOf(s).batch, s.generation.layer)
 }
 
 // watchKey is the FNV-1a hash of something to watch. FNV extends byte by byte, which makes hashing all prefixes of a

@@ -83,21 +83,21 @@ func (t *tables) resetZoneIndex(index uint64) {
 
 // ZoneSerial returns the serial of the zones' SOA records. ok is false before level 3.
 func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
-	if tablesOf(s).zone == nil {
+	if scalarsOf(s).zone == nil {
 		return 0, false
 	}
-	return tablesOf(s).zone.Serial(), true
+	return scalarsOf(s).zone.Serial(), true
 }
 
 // OnlyPassing reports whether the servers leave instances in warning out of answers. An agent's own setting may differ.
-func (s *Snapshot) OnlyPassing() bool { return tablesOf(s).zone.OnlyPassing() }
+func (s *Snapshot) OnlyPassing() bool { return scalarsOf(s).zone.OnlyPassing() }
 
 // HasTSIGKeys reports whether there is any TSIG key.
 func (s *Snapshot) HasTSIGKeys() bool { return tablesOf(s).tsigKeys.len() > 0 }
 
 // Zone returns the zones' metadata, or nil before level 3. The channel closes when it changes.
 func (s *Snapshot) Zone() (*catalog.Zone, <-chan struct{}) {
-	return tablesOf(s).zone, s.watch(watchZone())
+	return scalarsOf(s).zone, s.watch(watchZone())
 }
 
 // ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
@@ -172,9 +172,9 @@ type zoneRecorder struct {
 func newZoneRecorder(j *ZoneJournal, before *Snapshot) zoneRecorder {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: tablesOf(before).zone, level: tablesOf(before).level}
-	if z.kept && len(j.versions) == 0 && tablesOf(before).zone != nil {
-		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: tablesOf(before).zone.Serial()})
+	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: scalarsOf(before).zone, level: scalarsOf(before).level}
+	if z.kept && len(j.versions) == 0 && scalarsOf(before).zone != nil {
+		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: scalarsOf(before).zone.Serial()})
 	}
 	return z
 }

@@ -65,7 +65,7 @@ func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[stri
 		c.steps = append(c.steps, s)
 	}
 	for _, b := range slices.Backward(w.Brakes) { // the first write wins
-		of(b.Row().Service).brake.Old = b.Old
+		of(rowOf(b).Service).brake.Old = b.Old
 	}
 	was, is := health.Settings{OnlyPassing: w.Zone.Old.OnlyPassing()}, health.Settings{OnlyPassing: w.Zone.New.OnlyPassing()}
 	if was != is {
@@ -222,7 +222,7 @@ func (d *deriver) brake(w state.Write[catalog.Brake]) {
 	if w.Old.Holds() == w.New.Holds() {
 		return
 	}
-	e := api.HistoryEvent{Kind: api.HistoryBrake, Action: brakeAction(w), Service: w.Row().Service}
+	e := api.HistoryEvent{Kind: api.HistoryBrake, Action: brakeAction(w), Service: rowOf(w).Service}
 	switch e.Action {
 	case api.ActionEngaged:
 		e.Detail = fmt.Sprintf("%d of %d instances failed, and stay in DNS", w.New.Failed, w.New.Of)

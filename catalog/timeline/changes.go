@@ -27,21 +27,21 @@ func (d *deriver) changes(w *state.Writes) {
 		if m.Old != nil && m.New != nil && m.Old.Keys != m.New.Keys {
 			detail = "the issuer's keys have changed"
 		}
-		d.change(api.HistoryMethod, actionOf(m), m.Row().Method.Name, detail)
+		d.change(api.HistoryMethod, actionOf(m), rowOf(m).Method.Name, detail)
 	}
 	for _, r := range w.BindingRules {
-		d.change(api.HistoryRule, actionOf(r), r.Row().ID, fmt.Sprintf("%s binds the %s %s", r.Row().AuthMethod, r.Row().BindType, r.Row().BindName))
+		d.change(api.HistoryRule, actionOf(r), rowOf(r).ID, fmt.Sprintf("%s binds the %s %s", rowOf(r).AuthMethod, rowOf(r).BindType, rowOf(r).BindName))
 	}
 	d.records(w.Records)
 	for _, q := range w.Queries {
 		// The ID of a query is a secret.
-		d.change(api.HistoryQuery, actionOf(q), q.Row().Name, "for the service "+q.Row().Service.Service)
+		d.change(api.HistoryQuery, actionOf(q), rowOf(q).Name, "for the service "+rowOf(q).Service.Service)
 	}
 	for _, k := range w.TSIGKeys {
-		d.change(api.HistorySetting, actionOf(k), "DNS key "+k.Row().Name, "")
+		d.change(api.HistorySetting, actionOf(k), "DNS key "+rowOf(k).Name, "")
 	}
 	for _, i := range w.Invitations {
-		switch row := i.Row(); {
+		switch row := rowOf(i); {
 		case i.Old == nil:
 			d.change(api.HistoryEnrolment, api.ActionCreated, "invitation "+row.ID, "for the role "+string(row.Role))
 		case row.Revoked && !i.Old.Revoked:
@@ -49,8 +49,8 @@ func (d *deriver) changes(w *state.Writes) {
 		}
 	}
 	for _, h := range w.Hosts {
-		detail := "enrolled as " + string(h.Row().Role)
-		switch row := h.Row(); {
+		detail := "enrolled as " + string(rowOf(h).Role)
+		switch row := rowOf(h); {
 		case h.Old != nil && h.Old.Lapsed && !row.Lapsed:
 			detail = "revoked"
 		case h.Old != nil && h.Old.Revoked: // the leader dates or deletes the row of a short-lived host
@@ -60,9 +60,9 @@ func (d *deriver) changes(w *state.Writes) {
 		case row.Revoked:
 			detail = "revoked"
 		}
-		d.change(api.HistoryEnrolment, actionOf(h), "host "+h.Row().Node, detail)
+		d.change(api.HistoryEnrolment, actionOf(h), "host "+rowOf(h).Node, detail)
 	}
-	if trust := w.Trust; trust.Changed() && trust.New != nil {
+	if trust := w.Trust; wasWritten(trust) && trust.New != nil {
 		if trust.Old == nil || trust.Old.Generation != trust.New.Generation {
 			d.change(api.HistorySetting, actionOf(trust), "CA", "")
 		}
@@ -75,7 +75,7 @@ func (d *deriver) changes(w *state.Writes) {
 			}
 		}
 	}
-	if keys := w.ZoneKeys; keys.Changed() {
+	if keys := w.ZoneKeys; wasWritten(keys) {
 		var states []string
 		if keys.New != nil {
 			for _, k := range keys.New.Keys {
@@ -84,12 +84,12 @@ func (d *deriver) changes(w *state.Writes) {
 		}
 		d.change(api.HistorySetting, actionOf(keys), "DNSSEC keys", strings.Join(states, ", "))
 	}
-	if w.Autopilot.Changed() {
+	if wasWritten(w.Autopilot) {
 		was := describeAutopilot(w.Autopilot.Old)
 		edits := slices.DeleteFunc(describeAutopilot(w.Autopilot.New), func(setting string) bool { return slices.Contains(was, setting) })
 		d.change(api.HistorySetting, api.ActionChanged, "autopilot", strings.Join(edits, ", "))
 	}
-	if w.Datacenters.Changed() {
+	if wasWritten(w.Datacenters) {
 		if was, is := describeDatacenters(w.Datacenters.Old), describeDatacenters(w.Datacenters.New); was != is {
 			d.change(api.HistorySetting, api.ActionChanged, "datacenters", is)
 		}
@@ -98,6 +98,17 @@ func (d *deriver) changes(w *state.Writes) {
 
 func (d *deriver) change(kind api.HistoryKind, action api.HistoryAction, name, detail string) {
 	d.add(api.HistoryEvent{Kind: kind, Action: action, Name: name, Detail: catalog.FirstLine(detail), By: d.by()})
+}
+
+// wasWritten reports whether the log entry wrote the row.
+func wasWritten[T any](w state.Write[T]) bool { return w.Old != w.New }
+
+// rowOf returns the new row, or the removed one.
+func rowOf[T any](w state.Write[T]) *T {
+	if w.New != nil {
+		return w.New
+	}
+	return w.Old
 }
 
 func actionOf[T any](w state.Write[T]) api.HistoryAction {
@@ -142,7 +153,7 @@ func (d *deriver) keys(writes []state.Write[catalog.Pair], ended map[string]*api
 	}
 	for len(writes) > 0 {
 		w := writes[0]
-		e := api.HistoryEvent{Time: d.time, Index: d.now.Index, Kind: api.HistoryKey, Action: actionOf(w), Name: w.Row().Key, By: d.by()}
+		e := api.HistoryEvent{Time: d.time, Index: d.now.Index, Kind: api.HistoryKey, Action: actionOf(w), Name: rowOf(w).Key, By: d.by()}
 		if i := slices.IndexFunc(trees, func(prefix string) bool { return deletes(w, prefix) }); i >= 0 {
 			e.Name, e.Prefix, e.Detail = trees[i], true, "recursively"
 			for len(writes) > 0 && deletes(writes[0], e.Name) {
@@ -152,7 +163,7 @@ func (d *deriver) keys(writes []state.Write[catalog.Pair], ended map[string]*api
 			continue
 		}
 		writes = writes[1:]
-		if held := w.Old != nil && w.Old.Session != ""; !held && w.Row().Session != "" {
+		if held := w.Old != nil && w.Old.Session != ""; !held && rowOf(w).Session != "" {
 			e.Action = api.ActionLocked
 		} else if held && w.New != nil && w.New.Session == "" {
 			e.Action = api.ActionUnlocked
@@ -297,8 +308,8 @@ func (d *deriver) records(writes []state.Write[dynamic.Record]) {
 		if w.Old != nil && w.New != nil && w.Old.TTL == w.New.TTL && bytes.Equal(w.Old.Data, w.New.Data) {
 			continue
 		}
-		rtype, data := d.recordText(w.Row())
-		e := api.HistoryEvent{Kind: api.HistoryRecord, Action: actionOf(w), Name: w.Row().Owner.String(), Detail: catalog.FirstLine(rtype + " " + data), By: by}
+		rtype, data := d.recordText(rowOf(w))
+		e := api.HistoryEvent{Kind: api.HistoryRecord, Action: actionOf(w), Name: rowOf(w).Owner.String(), Detail: catalog.FirstLine(rtype + " " + data), By: by}
 		if by == nil && w.New == nil && w.Old.Lifetime > 0 {
 			e.Detail = join(e.Detail, "its lifetime ended")
 		}

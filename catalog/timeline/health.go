@@ -137,28 +137,28 @@ type earlier struct {
 func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
 	b := &earlier{now, map[ref]*catalog.Node{}, map[ref]*catalog.HealthTransition{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
 	for _, n := range slices.Backward(w.Nodes) { // the first write of a row wins
-		b.nodes[refTo(n.Row().Name, "")] = n.Old
+		b.nodes[refTo(rowOf(n).Name, "")] = n.Old
 	}
 	for _, i := range slices.Backward(w.Instances) {
-		b.instances[refTo(i.Row().Node, i.Row().ID)] = i.Old
+		b.instances[refTo(rowOf(i).Node, rowOf(i).ID)] = i.Old
 	}
 	for _, t := range slices.Backward(w.Transitions) {
 		if failed(t.Old) || failed(t.New) { // a slow start changes no verdict
-			b.transitions[refTo(t.Row().Node, t.Row().ID)] = t.Old
+			b.transitions[refTo(rowOf(t).Node, rowOf(t).ID)] = t.Old
 		}
 	}
 	for _, c := range w.Checks {
 		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) && health.SameConditionInDNS(c.Old, c.New) {
 			continue
 		}
-		if id := refTo(c.Row().Node, c.Row().ID); !b.written[id] {
+		if id := refTo(rowOf(c).Node, rowOf(c).ID); !b.written[id] {
 			b.written[id] = true
 			if c.Old != nil {
 				owner := refTo(c.Old.Node, c.Old.ServiceID)
 				b.checks[owner] = append(b.checks[owner], c.Old)
 			}
 		}
-		owner := refTo(c.Row().Node, c.Row().ServiceID)
+		owner := refTo(rowOf(c).Node, rowOf(c).ServiceID)
 		if _, listed := b.checks[owner]; !listed {
 			b.checks[owner] = nil
 		}

@@ -13,7 +13,7 @@ import (
 // holds derives the events of holds. The instances that they take out have events of their own.
 func (d *deriver) holds(writes []state.Write[catalog.Hold]) {
 	for _, w := range writes {
-		h := w.Row()
+		h := rowOf(w)
 		e := api.HistoryEvent{Kind: api.HistoryHold, Action: actionOf(w), Service: h.Selection.Service, Node: h.Selection.Node, Name: h.ID, Detail: h.Reason, By: d.by()}
 		switch {
 		case w.New == nil && slices.ContainsFunc(command.Parts(d.command), expiresHold):
