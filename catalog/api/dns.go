@@ -116,6 +116,9 @@ type ExplainedTTL struct {
 	From    string // a configuration key, or a description
 }
 
+// NoServiceTTL is the [ExplainedTTL.From] of a service for which nothing sets a TTL.
+const NoServiceTTL = "no key of dns_config.service_ttl matches"
+
 // ExplainedInstance is a candidate instance, or a candidate node if ID is empty.
 type ExplainedInstance struct {
 	Node      string

@@ -59,7 +59,7 @@ func TestWhyAndQuery(t *testing.T) {
 			return strings.Contains(stdout, has), stdout + stderr
 		})
 	}
-	varying := regexp.MustCompile(`id \d+|\), [\d.]+(µs|ms|s)|index \d+|since \S+|IN SOA .*|` + regexp.QuoteMeta(p.dns))
+	varying := regexp.MustCompile(`id \d+|\), [\d.]+(µs|ms|s)|since \S+|IN SOA .*|` + regexp.QuoteMeta(p.dns))
 	for _, c := range []struct {
 		args, want string
 		code       int
@@ -110,16 +110,14 @@ Authority:
 		{args: "why ill", code: 1, want: `
 ill.service.consul. A: NXDOMAIN: 1 instance: 1 critical
 
-Zone:     consul.
-Read as:  service "ill"
-TTL:      0 s (dns_config.soa.min_ttl)
+ill on n1: check "service:ill" (ttl) is critical ~ or before
 
      Instance  Node  Address    Status    Source  Why
-out  ill       n1    127.0.0.1  critical  file    critical
+out  ill       n1    127.0.0.1  critical  file    check "service:ill"
 
-ill on n1: check "service:ill" (ttl) is critical ~ or before, last changed at ~
-
-Agent:  n1 in dc1, from ~ of the catalog, current
+Read as:  service "ill"
+TTL:      0 s (dns_config.soa.min_ttl)
+Agent:    n1 in dc1, from the catalog, current
 `},
 	} {
 		args := strings.Fields(c.args)

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 )
@@ -372,7 +373,7 @@ func (l *lookup) serviceTTL(service string, of []candidate) uint32 {
 	case ok:
 		l.step.ttl(ttl, "dns_config.service_ttl."+key)
 	default:
-		l.step.ttl(ttl, "no key of dns_config.service_ttl matches")
+		l.step.ttl(ttl, api.NoServiceTTL)
 	}
 	return ttl
 }

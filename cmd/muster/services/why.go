@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,7 +26,7 @@ func (s *commandSet) whyCommand() *cli.Command {
 			"The exit code is 0 if there is an answer, and 1 if not.\n" + timeHelp,
 		Flags: console.AgentFlags(
 			console.SwitchFlag("tcp", "explain the answer over TCP"),
-			console.SwitchFlag("verbose", "show all checks and their status changes"),
+			console.SwitchFlag("verbose", "show all checks and their status changes, the zone, every TTL, and raft indexes"),
 			&cli.StringFlag{Name: "at", Usage: "explain which instances of a service were healthy at `TIME`"},
 			console.FormatFlag(),
 		),
@@ -58,7 +57,10 @@ func (s *commandSet) why(c *cli.Context) error {
 	}
 	addTimes(c.Context, agent, e)
 
-	asText := func(w io.Writer) { printExplanation(w, e, similarRows(c.Context, agent, e), c.Bool("verbose")) }
+	asText := func(w io.Writer) {
+		hints := slices.Concat(similarRows(c.Context, agent, e), fullNameRows(c.Context, agent, c.Args().Get(0), e))
+		printExplanation(w, e, hints, c.Bool("verbose"))
+	}
 	if err := s.Show(c, e, asText); err != nil {
 		return err
 	}
@@ -68,21 +70,39 @@ func (s *commandSet) why(c *cli.Context) error {
 	return nil
 }
 
-// printExplanation prints an explanation as text: the answer, how it was built, and the instances considered. With
-// verbose it also prints checks that do not affect the answer. hints are further rows for its last table.
+// printExplanation prints an explanation as text. The answer and its causes come first, then the instances, and then
+// how the agent has read the name.
 func printExplanation(w io.Writer, e *api.Explanation, hints [][]string, verbose bool) {
 	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, answerSummary(e))
 	for _, record := range e.Answer {
 		fmt.Fprintf(w, "    %s\n", record)
 	}
-	for i := range e.Names {
-		fmt.Fprintln(w)
-		printName(w, &e.Names[i], i > 0, verbose)
-	}
-	fmt.Fprintln(w)
+	printSection(w, hints)
 
-	rows := slices.Concat(hints, deliveryRows(e), bareAliasRows(e), biasRows(e), recoveryRows(e), fileRows(e))
-	console.Table(w, append(rows, []string{"Agent:", answeredBy(e)}))
+	var reading [][]string // of the name before; that of the last name joins the last table
+	for i := range e.Names {
+		n := &e.Names[i]
+		if i > 0 {
+			printSection(w, append(reading, []string{"Alias to:", n.Name}))
+		}
+
+		printSection(w, causeRows(n, verbose))
+		printInstances(w, n, verbose)
+		reading = readingRows(n, verbose)
+	}
+
+	rows := slices.Concat(reading, deliveryRows(e), bareAliasRows(e), biasRows(e), recoveryRows(e), fileRows(e))
+	printSection(w, append(rows, []string{"Agent:", answeredBy(e, verbose)}))
+}
+
+// printSection prints a blank line and a table, unless there are no rows.
+func printSection(w io.Writer, rows [][]string) {
+	if len(rows) == 0 {
+		return
+	}
+
+	fmt.Fprintln(w)
+	console.Table(w, rows)
 }
 
 // fileRows says that the agent does not run with what its config files say.
@@ -147,8 +167,8 @@ func answerSummary(e *api.Explanation) string {
 	return text
 }
 
-// answeredBy names the agent that answered, and gives the index and age of its catalog.
-func answeredBy(e *api.Explanation) string {
+// answeredBy names the agent that answered, and gives the age of its catalog. With verbose it adds the index.
+func answeredBy(e *api.Explanation, verbose bool) string {
 	a := &e.Agent
 	text, which := fmt.Sprintf("%s in %s, ", a.Node, a.Datacenter), "the catalog"
 	if a.CopyOf != "" {
@@ -157,7 +177,12 @@ func answeredBy(e *api.Explanation) string {
 	if !a.Ready {
 		return text + which + " is not loaded yet"
 	}
-	text += fmt.Sprintf("from index %d of %s, ", a.Index, which)
+
+	if verbose {
+		which = fmt.Sprintf("index %d of %s", a.Index, which)
+	}
+	text += "from " + which + ", "
+
 	age := a.Age
 	switch d, err := time.ParseDuration(age); {
 	case err != nil: // print it unchanged
@@ -191,15 +216,23 @@ func deliveryRows(e *api.Explanation) [][]string {
 	return rows
 }
 
-func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
-	var rows [][]string
-	if alias {
-		rows = append(rows, []string{"Alias to:", n.Name})
+// readingRows says what a name stands for, and where its TTLs come from.
+func readingRows(n *api.ExplainedName, verbose bool) (rows [][]string) {
+	if verbose {
+		rows = append(rows, []string{"Zone:", n.Zone})
 	}
-	rows = append(rows, []string{"Zone:", n.Zone}, []string{"Read as:", n.ReadAs})
+	rows = append(rows, []string{"Read as:", n.ReadAs})
+
 	for _, ttl := range n.TTL {
-		rows = append(rows, []string{"TTL:", fmt.Sprintf("%d s (%s)", ttl.Seconds, ttl.From)})
+		if verbose || ttl.From != api.NoServiceTTL {
+			rows = append(rows, []string{"TTL:", fmt.Sprintf("%d s (%s)", ttl.Seconds, ttl.From)})
+		}
 	}
+	return rows
+}
+
+// causeRows lists what shapes the answer for a name as a whole, with any conflicts and warnings.
+func causeRows(n *api.ExplainedName, verbose bool) (rows [][]string) {
 	if n.Of > 0 {
 		how := "chosen again by weight for every answer"
 		if n.Near != "" {
@@ -230,18 +263,9 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	rows = append(rows, loopbackRows(n)...)
 	rows = append(rows, writtenRows(n)...)
 	if b := n.Brake; b != nil {
-		rows = append(rows, []string{"Brake:", brakeText(b)})
+		rows = append(rows, []string{"Brake:", brakeText(b, verbose)})
 	}
-	console.Table(w, rows)
-	if len(n.Considered) == 0 {
-		return
-	}
-	fmt.Fprintln(w)
-	console.Table(w, consideredRows(n))
-	for i := range n.Considered {
-		printChecks(w, &n.Considered[i], verbose)
-		printTagChecks(w, &n.Considered[i], verbose)
-	}
+	return rows
 }
 
 // datacenterRows lists the other datacenters of a name that covers several.
@@ -302,216 +326,14 @@ func writtenRows(n *api.ExplainedName) [][]string {
 }
 
 // brakeText explains why a brake is active and how to lift it.
-func brakeText(b *api.Brake) string {
-	text := fmt.Sprintf("since index %d: %d of %d healthy instances failed together, more than %d %%", b.Index, b.Failed, b.Of, b.Percent)
+func brakeText(b *api.Brake, verbose bool) string {
+	text := fmt.Sprintf("%d of %d healthy instances failed together, more than %d %%", b.Failed, b.Of, b.Percent)
+	if verbose {
+		text = fmt.Sprintf("since index %d: %s", b.Index, text)
+	}
+
 	if b.Lifted {
 		return text + "; lifted by an operator, so that failing ones are left out"
 	}
 	return text + `; "muster operator brake lift ` + b.Service + `" removes the failing ones from answers`
-}
-
-func consideredRows(n *api.ExplainedName) [][]string {
-	rows := [][]string{{"", "Instance", "Node", "Datacenter", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
-	for _, c := range n.Considered {
-		port, weight := "", ""
-		if c.Port > 0 {
-			port = strconv.Itoa(c.Port)
-		}
-		if c.Weight != nil {
-			weight = strconv.Itoa(*c.Weight)
-		}
-		row := []string{"out", c.ID, c.Node, c.Datacenter, strings.Join(c.Addresses, ","), port, weight, zoneText(&c), c.RTT, c.Status, c.Source, strings.Join(c.Tags, ","), c.Why}
-		if c.In {
-			row[0], row[len(row)-1] = "in", c.GuardWhy
-		}
-		if c.In && c.Late {
-			row[len(row)-1] = c.Why
-		}
-		rows = append(rows, row)
-	}
-	return dropEmptyColumns(rows)
-}
-
-// zoneText returns an instance's locality as REGION/ZONE.
-func zoneText(c *api.ExplainedInstance) string {
-	if c.Zone == "" {
-		return c.Region
-	}
-	return c.Region + "/" + c.Zone
-}
-
-// dropEmptyColumns removes the columns that have nothing below their heading.
-func dropEmptyColumns(rows [][]string) [][]string {
-	out := make([][]string, len(rows))
-	for column := range rows[0] {
-		if !slices.ContainsFunc(rows[1:], func(r []string) bool { return r[column] != "" }) {
-			continue
-		}
-		for i, r := range rows {
-			out[i] = append(out[i], r[column])
-		}
-	}
-	return out
-}
-
-// printChecks prints an instance's failing and disputed checks with their output. For an instance that is left out for
-// a reason other than health, it prints only uncommitted evidence. With verbose it prints all checks.
-func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
-	forHealth := c.In || slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict)
-	who := c.Node
-	if c.ID != "" {
-		who = c.ID + " on " + c.Node
-	}
-	for _, check := range c.Checks {
-		if check.Uncommitted {
-			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
-			continue
-		}
-		if c.Late && check.Late {
-			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
-			fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
-		}
-		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {
-			continue
-		}
-		state, output := describeCheck(&check), check.Output
-		if c.Status == "maintenance" && check.Against {
-			state, output = "in maintenance", check.Notes
-			if check.OfNode {
-				state = "the node is in maintenance"
-			}
-		}
-		fmt.Fprintf(w, "\n%s: %s%s, last changed at index %d\n", who, state, sinceText(&check), check.ModifyIndex)
-		for _, line := range firstLines(output) {
-			fmt.Fprintf(w, "    %s\n", line)
-		}
-		if check.ListenerWhy != "" {
-			fmt.Fprintf(w, "    %s\n", terminal.Printable(check.ListenerWhy))
-		}
-		printObservers(w, &check, verbose)
-		printTransitions(w, check.Transitions, verbose)
-	}
-}
-
-// printTagChecks prints what the checks of the name's tags say on this host. With verbose it prints those of all tags.
-func printTagChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
-	for _, t := range c.TagChecks {
-		if !t.Asked && !verbose {
-			continue
-		}
-
-		fmt.Fprintf(w, "\n%s on %s: the check of the tag %q is %s%s\n", c.ID, c.Node, t.Tag, t.Check.Status, sinceText(&t.Check))
-		for _, line := range firstLines(t.Check.Output) {
-			fmt.Fprintf(w, "    %s\n", line)
-		}
-		printTransitions(w, t.Check.Transitions, verbose)
-	}
-}
-
-// disputed reports whether the observers of a check disagree.
-func disputed(c *api.ExplainedCheck) bool {
-	return slices.ContainsFunc(c.Observers, func(o api.CheckObserver) bool { return o.Dissents })
-}
-
-// printObservers prints the observers of a check. Those that agree with its status share one line, and each other one
-// gets a line with its result. With verbose every observer gets a line.
-func printObservers(w io.Writer, c *api.ExplainedCheck, verbose bool) {
-	var agree []string
-	for _, o := range c.Observers {
-		if o.Status == c.Status {
-			agree = append(agree, o.Node)
-		}
-	}
-	if len(c.Observers) > 0 {
-		text := fmt.Sprintf("%d of %d observers see it %s", len(agree), len(c.Observers), c.Status)
-		if len(agree) > 0 && !verbose {
-			text += ": " + strings.Join(agree, ", ")
-		}
-		fmt.Fprintf(w, "    %s\n", text)
-	}
-	for _, o := range c.Observers {
-		if o.Status == c.Status && !verbose {
-			continue
-		}
-		text := o.Node + " sees it " + o.Status
-		if o.Status == "" {
-			text = o.Node + " cannot tell"
-		}
-		if output := firstLines(o.Output); output != nil {
-			text += ": " + output[0]
-		}
-		fmt.Fprintf(w, "      %s\n", text)
-	}
-}
-
-// shownTransitions is how many recent status changes are printed without -verbose.
-const shownTransitions = 3
-
-// printTransitions prints a check's recent status changes. Without verbose it skips a single change, which would only
-// repeat the current status.
-func printTransitions(w io.Writer, transitions []api.CheckTransition, verbose bool) {
-	if !verbose {
-		if len(transitions) < 2 {
-			return
-		}
-		transitions = transitions[max(0, len(transitions)-shownTransitions):]
-	}
-	if len(transitions) > 0 {
-		fmt.Fprintln(w, "    Last changes of its status:")
-	}
-	for _, t := range transitions {
-		text := fmt.Sprintf("%s  %s to %s", t.At.Format("2006-01-02T15:04:05.000Z07:00"), t.From, t.To)
-		if output := firstLines(t.Reason); output != nil {
-			text += ": " + output[0]
-		}
-		fmt.Fprintf(w, "      %s\n", text)
-	}
-}
-
-// describeCheck returns text such as `node check "disk" (script) is critical`.
-func describeCheck(c *api.ExplainedCheck) string {
-	text := fmt.Sprintf("check %q", c.CheckID)
-	if c.OfNode {
-		text = "node " + text
-	}
-	if c.Type != "" {
-		text += " (" + c.Type + ")"
-	}
-	return text + " is " + c.Status
-}
-
-func sinceText(c *api.ExplainedCheck) string {
-	if c.Since == nil {
-		return ""
-	}
-	text := " since " + c.Since.Format(time.RFC3339)
-	if c.OrBefore {
-		text += " or before"
-	}
-	return text
-}
-
-// Limits on how much of a check's output is printed as text. JSON has all of it.
-const (
-	shownLines = 5
-	shownWidth = 160
-)
-
-// firstLines returns the first lines of a probe's output, made printable and shortened.
-func firstLines(text string) []string {
-	clean := terminal.Printable(strings.TrimSpace(text))
-	if clean == "" {
-		return nil
-	}
-	lines := strings.Split(clean, "\n")
-	if len(lines) > shownLines {
-		lines = append(lines[:shownLines], "...")
-	}
-	for i, line := range lines {
-		if r := []rune(line); len(r) > shownWidth {
-			lines[i] = string(r[:shownWidth]) + "..."
-		}
-		lines[i] = strings.TrimRight(lines[i], " ")
-	}
-	return lines
 }

@@ -68,22 +68,11 @@ web.service.consul. A: NOERROR, 2 records
     web.service.consul. 5 IN A 192.0.2.1
     web.service.consul. 5 IN A 192.0.2.2
 
-Zone:     consul.
-Read as:  service "web"
-TTL:      5 s (dns_config.service_ttl.web)
-Limit:    2 of 3 records, chosen again by weight for every answer
+Limit:  2 of 3 records, chosen again by weight for every answer
 
-     Instance  Node  Address                Port  Weight  Status       Tags  Why
-in   w1        n1    192.0.2.1              80    10      passing
-in   w2        n2    192.0.2.2              80    0       warning
-out  w3        n2    192.0.2.3              80    1       passing            left out by a limit
-out  w4        n2    192.0.2.4                            critical           does not have the tag
-out  w5        n3    192.0.2.5,2001:db8::5                critical     a,b   critical
-out  w6        n3                                         maintenance        in maintenance
+w2 on n2: node check "load" is warning
 
-w2 on n2: node check "load" is warning, last changed at index 40
-
-w5 on n3: check "c5" (http) is critical since 2026-11-23T10:00:00Z, last changed at index 17
+w5 on n3: check "c5" (http) is critical since 2026-11-23T10:00:00Z
     line 1
      [31mred
     3
@@ -91,10 +80,20 @@ w5 on n3: check "c5" (http) is critical since 2026-11-23T10:00:00Z, last changed
     5
     ...
 
-w6 on n3: the node is in maintenance since 2026-11-23T10:00:00Z or before, last changed at index 18
+w6 on n3: the node is in maintenance since 2026-11-23T10:00:00Z or before
     new disk
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+     Instance  Node  Address                Port  Weight  Status       Tags  Why
+in   w1        n1    192.0.2.1              80    10      passing
+in   w2        n2    192.0.2.2              80    0       warning
+out  w3        n2    192.0.2.3              80    1       passing            left out by a limit
+out  w4        n2    192.0.2.4                            critical           does not have the tag
+out  w5        n3    192.0.2.5,2001:db8::5                critical     a,b   line 1
+out  w6        n3                                         maintenance        new disk
+
+Read as:  service "web"
+TTL:      5 s (dns_config.service_ttl.web)
+Agent:    n1 in dc1, from the catalog, current
 `},
 		{Args: "why db.corp", Responses: map[string]string{"GET /v1/dns/explain?name=db.corp": outside}, Requests: "GET /v1/dns/explain?name=db.corp", Stdout: `
 db.corp. A: forwarded, because it is not in a zone of this server
@@ -106,68 +105,56 @@ Recursor:   10.0.0.3:53, answers in 2ms
 Cached:     NOERROR from 10.0.0.3:53 in place of the first recursor, expires in 28s
             db.corp. 28 IN A 10.1.1.1
 Cached:     NXDOMAIN for queries with DO from 10.0.0.2:53, expired 5m0s ago; used only while the recursors fail
-Agent:      n1 in dc1, from index 9 of the catalog, current
+Agent:      n1 in dc1, from the catalog, current
 `},
 		{Args: "why near", Responses: map[string]string{"GET /v1/dns/explain?name=near": near}, Requests: "GET /v1/dns/explain?name=near", Stdout: `
 near.service.consul. A: NOERROR, 1 record
     x
 
-Zone:     consul.
-Read as:  service "near"
-Limit:    1 of 2 records, the nearest
-Local:    2 of 3 healthy instances, those in the zone a of region eu
-Order:    by the estimated round trip from n1
+Limit:  1 of 2 records, the nearest
+Local:  2 of 3 healthy instances, those in the zone a of region eu
+Order:  by the estimated round trip from n1
 
      Instance  Node  Zone  RTT    Status   Why
 in   a         n1    eu/a  0s     passing
 out  b         n2    eu/a  1.5ms  passing  left out by a limit
 out  c         n3    us           passing  elsewhere
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+Read as:  service "near"
+Agent:    n1 in dc1, from the catalog, current
 `},
 		{Args: "why a", Responses: map[string]string{asksA: alias}, Requests: asksA, Stdout: `
 a.service.consul. A: NOERROR, 2 records
     x
     y
 
-Zone:     consul.
-Read as:  service "a"
-
+Read as:   service "a"
 Alias to:  b.service.consul.
-Zone:      consul.
-Read as:   service "b"
 
+Read as:    service "b"
 Recursors:  192.0.2.53 get all other queries; muster why does not ask them
 Message:    1 of 2 records fit into 1232 octets; TC is set, so clients ask again over TCP
-Agent:      n1 in dc1, from index 42 of its copy of the catalog of us, last known to be current 1m0s ago: stale
+Agent:      n1 in dc1, from its copy of the catalog of us, last known to be current 1m0s ago: stale
 `},
 		{Args: "why f", Responses: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Requests: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
 f. A: NXDOMAIN
 
-Zone:     consul.
-Read as:  service "f"
-
-     Instance  Node  Status    Why
-out  f1        n1    critical  critical
-
-f1 on n1: check "a" is critical, last changed at index 7
+f1 on n1: check "a" is critical
     Last changes of its status:
       2026-11-23T09:30:00.000Z  passing to critical
       2026-11-23T09:40:00.000Z  critical to passing: ok
       2026-11-23T10:00:00.000Z  passing to critical: ref used
 
-f1 on n1: check "b" is critical, last changed at index 8
+f1 on n1: check "b" is critical
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+     Instance  Node  Status    Why
+out  f1        n1    critical  check "a"
+
+Read as:  service "f"
+Agent:    n1 in dc1, from the catalog, current
 `},
 		{Args: "why -verbose f", Responses: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Requests: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
 f. A: NXDOMAIN
-
-Zone:     consul.
-Read as:  service "f"
-
-     Instance  Node  Status    Why
-out  f1        n1    critical  critical
 
 f1 on n1: check "a" is critical, last changed at index 7
     Last changes of its status:
@@ -183,40 +170,42 @@ f1 on n1: check "b" is critical, last changed at index 8
 f1 on n1: check "c" is passing, last changed at index 9
     fine
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+     Instance  Node  Status    Why
+out  f1        n1    critical  check "a"
+
+Zone:     consul.
+Read as:  service "f"
+Agent:    n1 in dc1, from index 42 of the catalog, current
 `},
 		{Args: "why o", Responses: map[string]string{"GET /v1/dns/explain?name=o": observed}, Requests: "GET /v1/dns/explain?name=o", Code: 1, Stdout: `
 o. A: NOERROR
 
-Zone:     consul.
-Read as:  service "o"
-
-    Instance  Node  Status
-in  o1        ext   passing
-
-o1 on ext: check "up" (tcp) is passing, last changed at index 7
+o1 on ext: check "up" (tcp) is passing
     fine
     1 of 3 observers see it passing: n1
       n2 sees it critical: ref used
       n3 cannot tell: not allowed
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+    Instance  Node  Status
+in  o1        ext   passing
+
+Read as:  service "o"
+Agent:    n1 in dc1, from the catalog, current
 `},
 		{Args: "why nope. srv -tcp", Responses: map[string]string{"GET /v1/dns/explain?name=nope.&tcp=&type=srv": nothing},
 			Requests: "GET /v1/dns/explain?name=nope.&tcp=&type=srv", Code: 1, Stdout: `
 nope. SRV: NXDOMAIN: no service "nope"
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+Agent:  n1 in dc1, from the catalog, current
 `},
 		{Args: "why a", Responses: map[string]string{asksA: withheld}, Requests: asksA, Stdout: `
 web. A: NOERROR, 1 record
     x
 
-Zone:       consul.
-Read as:    service "web"
 Held back:  some instances, because token a1 lacks node:read on nodes of service "web"
 
-Agent:  n1 in dc1, from index 42 of the catalog, current
+Read as:  service "web"
+Agent:    n1 in dc1, from the catalog, current
 `},
 		{Args: "why a", Responses: map[string]string{asksA: unready}, Requests: asksA, Code: 1, Stdout: `
 a. A: SERVFAIL: the catalog is not loaded yet
@@ -301,6 +290,52 @@ func TestWhyShowsTheChecksOfTags(t *testing.T) {
 		printTagChecks(&out, &instance, verbose)
 		if out.String() != want {
 			t.Errorf("verbose: %t: %q, want %q", verbose, &out, want)
+		}
+	}
+}
+
+func TestWhyHasDetailsOnlyIfVerbose(t *testing.T) {
+	e := &api.Explanation{Agent: api.ExplainedAgent{Ready: true, Index: 42, Age: "0s"}, Names: []api.ExplainedName{{
+		Zone:      "consul.",
+		TTL:       []api.ExplainedTTL{{From: api.NoServiceTTL}, {From: "dns_config.node_ttl"}},
+		Brake:     &api.Brake{Index: 40, Failed: 3, Of: 4},
+		Conflicts: []string{"two primaries"},
+		Outdated:  []string{"an old copy"},
+	}}}
+
+	var plain, verbose strings.Builder
+	printExplanation(&plain, e, nil, false)
+	printExplanation(&verbose, e, nil, true)
+
+	for text, always := range map[string]bool{
+		"Zone:": false, "service_ttl": false, "index 40": false, "index 42": false,
+		"node_ttl": true, "3 of 4 healthy": true, "two primaries": true, "an old copy": true,
+	} {
+		if strings.Contains(plain.String(), text) != always {
+			t.Errorf("want %q without -verbose: %t, in\n%s", text, always, &plain)
+		}
+		if !strings.Contains(verbose.String(), text) {
+			t.Errorf("want %q with -verbose, in\n%s", text, &verbose)
+		}
+	}
+}
+
+func TestWhyColumnHasTheCause(t *testing.T) {
+	const hostDown = "its host or its agent is down, or cut off"
+
+	for _, c := range []struct{ name, agentsReason, output, want string }{
+		{"an error reply", "critical", "HTTP GET http://10.0.0.7:80/up: 502 Bad Gateway Output: x", "502 Bad Gateway at 10.0.0.7:80"},
+		{"a script with control characters", "critical", "\ndisk\tis\x1bfull\r\nmore", "disk is full"},
+		{"a long line", "critical", strings.Repeat("ü", 61), strings.Repeat("ü", 60) + "..."},
+		{"no output", "critical", "", `check "up"`},
+		{"the agent knows more", hostDown, "Agent not live or unreachable", hostDown},
+	} {
+		instance := api.ExplainedInstance{Status: "critical", Why: c.agentsReason, Checks: []api.ExplainedCheck{
+			{CheckID: "load", Status: "warning", Output: "busy"},
+			{CheckID: "up", Status: "critical", Against: true, Output: c.output},
+		}}
+		if got := whyText(&instance); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
 }

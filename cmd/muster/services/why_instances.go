@@ -1,0 +1,273 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog/api"
+	"muster/cmd/internal/terminal"
+)
+
+// printInstances prints the checks that count against the instances of a name, and then a table of all instances.
+func printInstances(w io.Writer, n *api.ExplainedName, verbose bool) {
+	if len(n.Considered) == 0 {
+		return
+	}
+
+	for i := range n.Considered {
+		printChecks(w, &n.Considered[i], verbose)
+		printTagChecks(w, &n.Considered[i], verbose)
+	}
+	printSection(w, consideredRows(n))
+}
+
+func consideredRows(n *api.ExplainedName) [][]string {
+	rows := [][]string{{"", "Instance", "Node", "Datacenter", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
+	for _, c := range n.Considered {
+		port, weight := "", ""
+		if c.Port > 0 {
+			port = strconv.Itoa(c.Port)
+		}
+		if c.Weight != nil {
+			weight = strconv.Itoa(*c.Weight)
+		}
+
+		mark := "out"
+		if c.In {
+			mark = "in"
+		}
+		rows = append(rows, []string{
+			mark, c.ID, c.Node, c.Datacenter, strings.Join(c.Addresses, ","), port, weight, zoneText(&c), c.RTT,
+			c.Status, c.Source, strings.Join(c.Tags, ","), whyText(&c),
+		})
+	}
+	return dropEmptyColumns(rows)
+}
+
+// whyText fills the column "Why". Where the agent's reason only repeats the status, the failing check gives the cause.
+func whyText(c *api.ExplainedInstance) string {
+	if c.In && !c.Late {
+		return c.GuardWhy
+	}
+
+	first := slices.IndexFunc(c.Checks, func(check api.ExplainedCheck) bool { return check.Against })
+	if first < 0 {
+		return c.Why
+	}
+
+	check := &c.Checks[first]
+	switch {
+	case c.Verdict == "maintenance":
+		return cmp.Or(gistOf(check.Notes), c.Why)
+	case c.Why == c.Status:
+		return cmp.Or(gistOf(check.Output), fmt.Sprintf("check %q", check.CheckID))
+	}
+	return c.Why
+}
+
+// gistOf shortens the first line of a check's output or notes, so that it fits a column.
+func gistOf(text string) string {
+	line, _, _ := strings.Cut(strings.TrimSpace(terminal.Printable(text)), "\n")
+	return shorten(terminal.Gist(strings.TrimSpace(line)), causeWidth)
+}
+
+// zoneText returns an instance's locality as REGION/ZONE.
+func zoneText(c *api.ExplainedInstance) string {
+	if c.Zone == "" {
+		return c.Region
+	}
+	return c.Region + "/" + c.Zone
+}
+
+// dropEmptyColumns removes the columns that have nothing below their heading.
+func dropEmptyColumns(rows [][]string) [][]string {
+	out := make([][]string, len(rows))
+	for column := range rows[0] {
+		if !slices.ContainsFunc(rows[1:], func(r []string) bool { return r[column] != "" }) {
+			continue
+		}
+		for i, r := range rows {
+			out[i] = append(out[i], r[column])
+		}
+	}
+	return out
+}
+
+// printChecks prints an instance's failing and disputed checks with their output. For an instance that is left out for
+// a reason other than health, it prints only uncommitted evidence. With verbose it prints all checks.
+func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
+	forHealth := c.In || slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict)
+	who := c.Node
+	if c.ID != "" {
+		who = c.ID + " on " + c.Node
+	}
+	for _, check := range c.Checks {
+		if check.Uncommitted {
+			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
+			continue
+		}
+		if c.Late && check.Late {
+			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
+			fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
+		}
+		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {
+			continue
+		}
+		state, output := describeCheck(&check), check.Output
+		if c.Status == "maintenance" && check.Against {
+			state, output = "in maintenance", check.Notes
+			if check.OfNode {
+				state = "the node is in maintenance"
+			}
+		}
+
+		state += sinceText(&check)
+		if verbose {
+			state += fmt.Sprintf(", last changed at index %d", check.ModifyIndex)
+		}
+
+		fmt.Fprintf(w, "\n%s: %s\n", who, state)
+		for _, line := range firstLines(output) {
+			fmt.Fprintf(w, "    %s\n", line)
+		}
+		if check.ListenerWhy != "" {
+			fmt.Fprintf(w, "    %s\n", terminal.Printable(check.ListenerWhy))
+		}
+		printObservers(w, &check, verbose)
+		printTransitions(w, check.Transitions, verbose)
+	}
+}
+
+// printTagChecks prints what the checks of the name's tags say on this host. With verbose it prints those of all tags.
+func printTagChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
+	for _, t := range c.TagChecks {
+		if !t.Asked && !verbose {
+			continue
+		}
+
+		fmt.Fprintf(w, "\n%s on %s: the check of the tag %q is %s%s\n", c.ID, c.Node, t.Tag, t.Check.Status, sinceText(&t.Check))
+		for _, line := range firstLines(t.Check.Output) {
+			fmt.Fprintf(w, "    %s\n", line)
+		}
+		printTransitions(w, t.Check.Transitions, verbose)
+	}
+}
+
+// disputed reports whether the observers of a check disagree.
+func disputed(c *api.ExplainedCheck) bool {
+	return slices.ContainsFunc(c.Observers, func(o api.CheckObserver) bool { return o.Dissents })
+}
+
+// printObservers prints the observers of a check. Those that agree with its status share one line, and each other one
+// gets a line with its result. With verbose every observer gets a line.
+func printObservers(w io.Writer, c *api.ExplainedCheck, verbose bool) {
+	var agree []string
+	for _, o := range c.Observers {
+		if o.Status == c.Status {
+			agree = append(agree, o.Node)
+		}
+	}
+	if len(c.Observers) > 0 {
+		text := fmt.Sprintf("%d of %d observers see it %s", len(agree), len(c.Observers), c.Status)
+		if len(agree) > 0 && !verbose {
+			text += ": " + strings.Join(agree, ", ")
+		}
+		fmt.Fprintf(w, "    %s\n", text)
+	}
+	for _, o := range c.Observers {
+		if o.Status == c.Status && !verbose {
+			continue
+		}
+		text := o.Node + " sees it " + o.Status
+		if o.Status == "" {
+			text = o.Node + " cannot tell"
+		}
+		if output := firstLines(o.Output); output != nil {
+			text += ": " + output[0]
+		}
+		fmt.Fprintf(w, "      %s\n", text)
+	}
+}
+
+// shownTransitions is how many recent status changes are printed without -verbose.
+const shownTransitions = 3
+
+// printTransitions prints a check's recent status changes. Without verbose it skips a single change, which would only
+// repeat the current status.
+func printTransitions(w io.Writer, transitions []api.CheckTransition, verbose bool) {
+	if !verbose {
+		if len(transitions) < 2 {
+			return
+		}
+		transitions = transitions[max(0, len(transitions)-shownTransitions):]
+	}
+	if len(transitions) > 0 {
+		fmt.Fprintln(w, "    Last changes of its status:")
+	}
+	for _, t := range transitions {
+		text := fmt.Sprintf("%s  %s to %s", t.At.Format("2006-01-02T15:04:05.000Z07:00"), t.From, t.To)
+		if output := firstLines(t.Reason); output != nil {
+			text += ": " + output[0]
+		}
+		fmt.Fprintf(w, "      %s\n", text)
+	}
+}
+
+// describeCheck returns text such as `node check "disk" (script) is critical`.
+func describeCheck(c *api.ExplainedCheck) string {
+	text := fmt.Sprintf("check %q", c.CheckID)
+	if c.OfNode {
+		text = "node " + text
+	}
+	if c.Type != "" {
+		text += " (" + c.Type + ")"
+	}
+	return text + " is " + c.Status
+}
+
+func sinceText(c *api.ExplainedCheck) string {
+	if c.Since == nil {
+		return ""
+	}
+	text := " since " + c.Since.Format(time.RFC3339)
+	if c.OrBefore {
+		text += " or before"
+	}
+	return text
+}
+
+// Limits on how much of a check's output is printed as text. JSON has all of it.
+const (
+	shownLines = 5
+	shownWidth = 160
+	causeWidth = 60 // in the column "Why"
+)
+
+// firstLines returns the first lines of a probe's output, made printable and shortened.
+func firstLines(text string) []string {
+	clean := terminal.Printable(strings.TrimSpace(text))
+	if clean == "" {
+		return nil
+	}
+	lines := strings.Split(clean, "\n")
+	if len(lines) > shownLines {
+		lines = append(lines[:shownLines], "...")
+	}
+	for i, line := range lines {
+		lines[i] = strings.TrimRight(shorten(line, shownWidth), " ")
+	}
+	return lines
+}
+
+// shorten cuts a line after width characters.
+func shorten(line string, width int) string {
+	if r := []rune(line); len(r) > width {
+		return string(r[:width]) + "..."
+	}
+	return line
+}
