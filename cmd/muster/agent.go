@@ -316,6 +316,7 @@ func (s *commandSet) printHints(a listenerAddrs, cfg *config.Config) {
 	if cfg.UI {
 		fmt.Fprintf(s.Stdout, "UI:      %s/ui/\n", http)
 	}
+	fmt.Fprintf(s.Stdout, "Manual:  %s/ui/docs/\n", http)
 	fmt.Fprintf(s.Stdout, "Metrics: %s/metrics\n\n", http)
 }
 

@@ -207,7 +207,7 @@ func TestHints(t *testing.T) {
 		(&commandSet{&console.Console{Stdout: &out}}).printHints(open, &cfg)
 		for _, want := range []string{
 			"    dig @127.0.0.1 -p 8600 consul.service.consul SRV\n", "    curl http://127.0.0.1:8500/v1/health/service/consul\n",
-			"http://127.0.0.1:8500/ui/\n", "http://127.0.0.1:8500/metrics\n",
+			"http://127.0.0.1:8500/ui/\n", "http://127.0.0.1:8500/ui/docs/\n", "http://127.0.0.1:8500/metrics\n",
 		} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%v: %q is missing from:\n%s", open, want, &out)

@@ -57,6 +57,9 @@ func TestPageKeepsItsPolicy(t *testing.T) {
 		}
 	}
 	for _, ref := range regexp.MustCompile(`(?:src|href)="([^/#][^"]*)"`).FindAllStringSubmatch(page, -1) {
+		if ref[1] == "docs/" {
+			continue // the manual has its own handler
+		}
 		if w := request(h, "/ui/"+ref[1]); w.Code != 200 {
 			t.Errorf("the page asks for %s: %d", ref[1], w.Code)
 		}
