@@ -12,6 +12,7 @@
 //	<!-- replay: no, why not -->                not at all
 //	<!-- replay: cluster file PATH on web1 -->  the block is not a transcript, and is written to this file
 //	<!-- replay: cluster after NAME -->         after the steps NAME, a section of an archive in testdata
+//	<!-- replay: cluster then NAME -->          followed by the steps NAME
 //
 // Steps do what the page only describes, one per line. "$ command" and "web1$ command" are retried
 // until they succeed. "start", "stop", "kill" and "wipe" take a host, and "start" also takes flags.
@@ -43,12 +44,13 @@ type block struct {
 	file    string // path to write the block to; empty for a transcript
 	host    string // of the file
 	after   string // name of the steps that run before the block
+	then    string // name of the steps that follow the block
 	lines   []string
 }
 
 func (b *block) at() string { return fmt.Sprintf("%s:%d", filepath.Base(b.page), b.line) }
 
-var directive = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?(?: after (\S+))?$|^(no), \S`)
+var directive = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?(?: after (\S+))?(?: then (\S+))?$|^(no), \S`)
 
 // parseBlocks returns the fenced blocks of a page, and an error for each invalid or dangling replay directive.
 func parseBlocks(page, text string) (list []block, errs []error) {
@@ -69,9 +71,9 @@ func parseBlocks(page, text string) (list []block, errs []error) {
 			m := directive.FindStringSubmatch(strings.TrimSpace(comment))
 			if m == nil || !ends {
 				fail("invalid replay directive")
-				m = make([]string, 7)
+				m = make([]string, 8)
 			}
-			pending = &block{marked: true, setting: m[1] + m[6], anew: m[2] != "", file: m[3], host: m[4], after: m[5]}
+			pending = &block{marked: true, setting: m[1] + m[7], anew: m[2] != "", file: m[3], host: m[4], after: m[5], then: m[6]}
 		case strings.HasPrefix(bare, "```"):
 			if open = pending; open == nil {
 				open = &block{}
@@ -179,14 +181,16 @@ func TestStepsMatchDirectives(t *testing.T) {
 	steps, unused := readSteps(t), readSteps(t)
 	for _, page := range pages(t) {
 		for _, b := range read(t, page) {
-			if b.after != "" && steps[b.after] == nil {
-				t.Errorf("%s: testdata has no steps %s", b.at(), b.after)
+			for _, name := range []string{b.after, b.then} {
+				if name != "" && steps[name] == nil {
+					t.Errorf("%s: testdata has no steps %s", b.at(), name)
+				}
+				delete(unused, name)
 			}
-			delete(unused, b.after)
 		}
 	}
 	for name := range unused {
-		t.Errorf("no block runs after the steps %s", name)
+		t.Errorf("no block names the steps %s", name)
 	}
 }
 
@@ -204,14 +208,22 @@ func TestEveryTranscriptHasADirective(t *testing.T) {
 	}
 }
 
+func TestEveryBlockOfREADMEIsReplayed(t *testing.T) {
+	for _, b := range read(t, repoRoot+"/README.md") {
+		if b.setting != "dev" {
+			t.Errorf("%s: the block needs <!-- replay: dev ... --> before it", b.at())
+		}
+	}
+}
+
 func TestParseBlocks(t *testing.T) {
-	list, errs := parseBlocks("p.md", "<!-- replay: cluster file /a on web1 after x -->\n\n\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
+	list, errs := parseBlocks("p.md", "<!-- replay: cluster file /a on web1 after x then y -->\n\n\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
 		"<!-- replay: no, why -->\n\n```console\n```\n<!-- replay: no -->\n```\n```\n<!-- replay: dev -->\ntext\n")
 	got := fmt.Sprintf("%+v", list)
-	want := "[{page:p.md line:4 kind:json marked:true setting:cluster anew:false file:/a host:web1 after:x lines:[{}]}" +
-		" {page:p.md line:7 kind:console marked:false setting: anew:false file: host: after: lines:[$ a ' b'   c]}" +
-		" {page:p.md line:14 kind:console marked:true setting:no anew:false file: host: after: lines:[]}" +
-		" {page:p.md line:17 kind: marked:true setting: anew:false file: host: after: lines:[]}]"
+	want := "[{page:p.md line:4 kind:json marked:true setting:cluster anew:false file:/a host:web1 after:x then:y lines:[{}]}" +
+		" {page:p.md line:7 kind:console marked:false setting: anew:false file: host: after: then: lines:[$ a ' b'   c]}" +
+		" {page:p.md line:14 kind:console marked:true setting:no anew:false file: host: after: then: lines:[]}" +
+		" {page:p.md line:17 kind: marked:true setting: anew:false file: host: after: then: lines:[]}]"
 	if got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

@@ -21,7 +21,7 @@ var idempotent = regexp.MustCompile(`^(dig |for name in |curl -N |curl -s '?http
 
 // TestReplay runs the transcripts of all pages.
 func TestReplay(t *testing.T) {
-	for _, tool := range []string{"dig", "nsupdate", "curl", "jq", "bash", "python3"} {
+	for _, tool := range []string{"dig", "nsupdate", "curl", "jq", "bash", "python3", "dnsmasq", "prometheus"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Fatalf("%s is not installed", tool)
 		}
@@ -59,7 +59,10 @@ func TestReplay(t *testing.T) {
 					s = newSandbox(t, b.setting, muster, agentConfig)
 					bySetting[b.setting] = s
 				}
-				s.replay(b, steps[b.after])
+
+				s.runSteps(steps[b.after])
+				s.replay(b)
+				s.runSteps(steps[b.then])
 			}
 		})
 	}
@@ -77,12 +80,16 @@ func clusterConfig(t *testing.T, page string) string {
 	return ""
 }
 
-// replay runs a block's steps and then the block.
-func (s *sandbox) replay(b block, steps []string) {
+func (s *sandbox) runSteps(steps []string) {
 	s.t.Helper()
 	for _, step := range steps {
 		s.step(step)
 	}
+}
+
+// replay runs the commands of a block, or writes it to its file.
+func (s *sandbox) replay(b block) {
+	s.t.Helper()
 	if b.file != "" {
 		name := b.host
 		if name == "" {
@@ -99,6 +106,8 @@ func (s *sandbox) replay(b block, steps []string) {
 		s.t.Errorf("%s: %v", b.at(), err)
 	}
 	for _, c := range list {
+		c.text = strings.Replace(c.text, "go run ./cmd/muster ", "muster ", 1) // the program under test
+
 		got := ""
 		try := func(context.Context) (err error) {
 			if got, err = s.run(c); outputMatches(c, got) {

@@ -209,13 +209,26 @@ func (s *sandbox) run(c command) (string, error) {
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
-	if strings.HasSuffix(text, "&") {
+	inBackground := strings.HasSuffix(text, "&")
+	if inBackground {
 		s.killers = append(s.killers, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // the group may have exited
 	}
 	err = cmd.Wait()
-	printed, readErr := os.ReadFile(out.Name())
-	must(s.t, readErr)
-	return h.out.Replace(string(printed)), err
+
+	printed := func() string {
+		output, err := os.ReadFile(out.Name())
+		must(s.t, err)
+		return h.out.Replace(string(output))
+	}
+	if err == nil && inBackground && len(c.want) > 0 {
+		err = fleet.Await(ctx, func(context.Context) error {
+			if !outputMatches(c, printed()) {
+				return errors.New("the background command has not printed its lines")
+			}
+			return nil
+		})
+	}
+	return printed(), err
 }
 
 func (s *sandbox) close() {

@@ -1,59 +1,60 @@
-// Shows the service of contrib/example that README describes, and takes README's picture.
+// Shows contrib/example as a reader of README sees it, and takes README's picture.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
 import { eventually } from "./agent.mjs";
 import { row, visit } from "./pages.mjs";
 
-// config returns the example's definitions for an agent at the address.
-export async function config(address) {
-  const text = await readFile(new URL("../../example/api.json", import.meta.url), "utf8");
+async function definitions(file, address) {
+  const text = await readFile(new URL(`../../example/${file}`, import.meta.url), "utf8");
   const json = text.replace(/^\s*\/\/.*$/gm, "").replace(/,(\s*[}\]])/g, "$1");
-  return { node_name: "server1", ...JSON.parse(json.replace("127.0.0.1:8500", `${address}:8500`)) };
+  return JSON.parse(json.replace("127.0.0.1:8500", `${address}:8500`));
 }
 
-// shop is the catalog in README's picture.
-const shop = [
-  { name: "checkout", port: 8080, tags: ["v2.4"], nodes: ["app1", "app2", "app3", "app4"], failsOn: "app3" },
-  { name: "cart", port: 8081, tags: ["v1.9"], nodes: ["app1", "app2", "app4"] },
-  { name: "search", port: 9200, tags: ["v3.1"], nodes: ["app2", "app3", "app4"] },
-  { name: "storefront", port: 443, tags: ["public"], nodes: ["app1", "app2", "app3", "app4", "app5", "app6"] },
-  { name: "payments", port: 8443, tags: ["v5.0", "pci"], nodes: ["app5", "app6"] },
-  { name: "postgres", port: 5432, tags: ["primary"], nodes: ["db1"] },
-  { name: "postgres", port: 5432, tags: ["replica"], nodes: ["db2", "db3"] },
-  { name: "redis", port: 6379, tags: ["sessions"], nodes: ["db2", "db3"] },
-];
-
-async function registerShop(agent) {
-  for (const { name, port, tags, nodes, failsOn } of shop) {
-    for (const Node of nodes) {
-      const Address = `10.0.${Node.startsWith("db") ? 2 : 1}.1${Node.at(-1)}`;
-      const failure = { Status: "critical", Output: `HTTP GET http://${Address}:${port}/health: 503 Service Unavailable Output: no database connection` };
-      const Check = { CheckID: name, Name: "health", ServiceID: name, Status: "passing", ...(Node === failsOn && failure) };
-      await agent.put("/v1/catalog/register", { Node, Address, Service: { Service: name, Port: port, Tags: tags }, Check });
-    }
-  }
+// config returns the example's definitions for an agent at the address.
+export async function config(address) {
+  return { node_name: "vm", ...(await definitions("api.json", address)), ...(await definitions("db.json", address)) };
 }
 
 export const steps = {
   async "the example of README has one failing instance"({ view, agent }) {
     await eventually(async () => assert.equal((await agent.get("/v1/health/service/api?passing")).length, 2));
-    await view.goto(`${agent.base}/ui/#/services/api/server1/api-3`);
+    await view.goto(`${agent.base}/ui/#/services/api/vm/api-3`);
     await view.locator(".check.critical pre", { hasText: "connection refused" }).waitFor();
     await view.getByText("3 of 3 instances").waitFor();
   },
 
   async "the picture of README shows whole rows, and one failure with its cause"({ view, agent, shot }) {
-    for (const id of ["api-1", "api-2", "api-3"]) await agent.put(`/v1/agent/service/deregister/${id}`);
-    await view.setViewportSize({ width: 1200, height: 567 });
-    await visit(view, agent.base, "#/services");
-    await registerShop(agent);
+    let status = 200;
+    const backend = createServer((_, reply) => reply.writeHead(status).end()).listen(9001, "127.0.0.1");
+    await once(backend, "listening");
 
-    await row(view, "redis").getByText("2 of 2").waitFor();
-    await view.getByText("8 of 8 services").waitFor();
-    await row(view, "checkout").getByText("app3: 503 Service Unavailable at 10.0.1.13:8080").waitFor();
-    assert.equal(await view.locator(".trouble").count(), 1);
-    assert.equal(await view.locator(".rows").evaluate((list) => list.scrollHeight - list.clientHeight), 0, "a row is cut off");
-    await shot("example");
+    try {
+      await view.setViewportSize({ width: 1200, height: 347 });
+      await visit(view, agent.base, "#/services");
+      await row(view, "api").getByText("3 of 3").waitFor();
+
+      status = 503;
+      await view.getByText("3 of 3 services").waitFor();
+      await row(view, "db").getByText("1 of 1").waitFor();
+      await row(view, "api").getByText("vm: 503 Service Unavailable at 127.0.0.1:9001").waitFor();
+      assert.equal(await view.locator(".trouble").count(), 1);
+      assert.equal(await view.locator(".rows").evaluate((list) => list.scrollHeight - list.clientHeight), 0, "a row is cut off");
+      await shot("example");
+    } finally {
+      backend.close();
+      backend.closeAllConnections();
+    }
+  },
+
+  async "the header leads to the manual"({ view, agent }) {
+    await visit(view, agent.base, "#/services");
+
+    const opened = view.waitForEvent("popup");
+    await view.getByRole("banner").getByRole("link", { name: "Manual" }).click();
+    const manual = await opened;
+    await manual.getByRole("link", { name: "Runbook" }).first().waitFor();
   },
 };
