@@ -13,27 +13,33 @@ import (
 // fullNameRows suggests the full name for one that lacks its end, such as "primary.redis" or "web.service".
 func fullNameRows(ctx context.Context, agent *client.Client, typed string, e *api.Explanation) [][]string {
 	outsideZones := e.Rcode == "REFUSED" && len(e.Names) == 0
-	labels := strings.Split(typed, ".")
-	if !outsideZones || hasAnswer(e) || len(labels) < 2 || strings.HasSuffix(typed, ".") {
+	if !outsideZones || hasAnswer(e) || strings.HasSuffix(typed, ".") {
 		return nil
 	}
 
-	hasKind := slices.Contains([]string{"service", "node", "query"}, strings.ToLower(labels[len(labels)-1]))
+	// People also type Consul's domain where the agent has another.
+	labels := strings.Split(strings.TrimSuffix(strings.ToLower(typed), ".consul"), ".")
+	hasKind := slices.ContainsFunc(labels[1:], isKindOfName)
+	mayBeTagged := !hasKind && len(labels) == 2
 	if !hasKind {
 		labels = append(labels, "service")
 	}
-	subject := labels[len(labels)-2]
+	subject := labels[slices.IndexFunc(labels[1:], isKindOfName)] // the label before the kind
 
 	domain, registered := lookUpService(ctx, agent, subject)
 	full := strings.Join(labels, ".") + "." + domain
 
 	switch {
-	case hasKind || registered:
+	case registered, hasKind && !forwarded(e):
 		return [][]string{{"Hint:", fmt.Sprintf("did you mean %q?", full)}}
-	case len(labels) == 3 && !forwarded(e): // it may as well be a name like example.com
-		return [][]string{{"Hint:", fmt.Sprintf("if %q is a service, give the full name: %q", subject, full)}}
+	case mayBeTagged && !forwarded(e): // it may as well be a name like example.com
+		return [][]string{{"Hint:", fmt.Sprintf("if you mean TAG.SERVICE, give the full name: %q", full)}}
 	}
 	return nil
+}
+
+func isKindOfName(label string) bool {
+	return label == "service" || label == "node" || label == "query"
 }
 
 // lookUpService returns the agent's domain, and whether a service has instances. If the agent does not tell, as for a

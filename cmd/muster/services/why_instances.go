@@ -70,10 +70,16 @@ func whyText(c *api.ExplainedInstance) string {
 	return c.Why
 }
 
-// gistOf shortens the first line of a check's output or notes, so that it fits a column.
+// gistOf shortens a check's output or notes, so that they fit a column. It returns "" for several lines that are not
+// from a probe: a script's first line may well be "OK: connected".
 func gistOf(text string) string {
-	line, _, _ := strings.Cut(strings.TrimSpace(terminal.Printable(text)), "\n")
-	return shorten(terminal.Gist(strings.TrimSpace(line)), causeWidth)
+	line, _, hasMore := strings.Cut(strings.TrimSpace(terminal.Printable(text)), "\n")
+
+	gist := terminal.Gist(line)
+	if hasMore && gist == line {
+		return ""
+	}
+	return shorten(gist, causeWidth)
 }
 
 // zoneText returns an instance's locality as REGION/ZONE.
@@ -245,7 +251,7 @@ func sinceText(c *api.ExplainedCheck) string {
 const (
 	shownLines = 5
 	shownWidth = 160
-	causeWidth = 60 // in the column "Why"
+	causeWidth = 80 // in the column "Why"
 )
 
 // firstLines returns the first lines of a probe's output, made printable and shortened.

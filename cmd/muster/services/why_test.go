@@ -88,7 +88,7 @@ in   w1        n1    192.0.2.1              80    10      passing
 in   w2        n2    192.0.2.2              80    0       warning
 out  w3        n2    192.0.2.3              80    1       passing            left out by a limit
 out  w4        n2    192.0.2.4                            critical           does not have the tag
-out  w5        n3    192.0.2.5,2001:db8::5                critical     a,b   line 1
+out  w5        n3    192.0.2.5,2001:db8::5                critical     a,b   check "c5"
 out  w6        n3                                         maintenance        new disk
 
 Read as:  service "web"
@@ -324,9 +324,10 @@ func TestWhyColumnHasTheCause(t *testing.T) {
 	const hostDown = "its host or its agent is down, or cut off"
 
 	for _, c := range []struct{ name, agentsReason, output, want string }{
-		{"an error reply", "critical", "HTTP GET http://10.0.0.7:80/up: 502 Bad Gateway Output: x", "502 Bad Gateway at 10.0.0.7:80"},
-		{"a script with control characters", "critical", "\ndisk\tis\x1bfull\r\nmore", "disk is full"},
-		{"a long line", "critical", strings.Repeat("ü", 61), strings.Repeat("ü", 60) + "..."},
+		{"an error reply", "critical", "HTTP GET http://10.0.0.7:80/up: 502 Bad Gateway Output: x\ny", "502 Bad Gateway at 10.0.0.7:80"},
+		{"a script with control characters", "critical", "\ndisk\tis\x1bfull\r\n", "disk is full"},
+		{"a script with several lines", "critical", "OK: connected\nCRITICAL: lag 900s", `check "up"`},
+		{"a long line", "critical", strings.Repeat("ü", 81), strings.Repeat("ü", 80) + "..."},
 		{"no output", "critical", "", `check "up"`},
 		{"the agent knows more", hostDown, "Agent not live or unreachable", hostDown},
 	} {
