@@ -32,7 +32,7 @@ export const steps = {
     await once(backend, "listening");
 
     try {
-      await view.setViewportSize({ width: 1200, height: 347 });
+      await view.setViewportSize({ width: 1300, height: 435 });
       await visit(view, agent.base, "#/services");
       await row(view, "api").getByText("3 of 3").waitFor();
 

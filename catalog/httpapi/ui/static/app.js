@@ -23,6 +23,7 @@ import { hasToken, tokenSource } from "./token.js";
 
 const catalog = new Catalog(datacenter ? Poll : undefined), freshness = new Freshness();
 const main = document.getElementById("main"), nav = document.getElementById("nav");
+const pageLinks = nav.querySelectorAll("[data-page]");
 const pages = { services: (app, r) => (r.parts.length ? servicePage : servicesPage)(app, r), nodes: (app, r) => (r.parts.length ? nodePage : nodesPage)(app, r),
   kv: kvPage, sessions: sessionsPage, query: queryPage, cluster: clusterPage, access: aclPage };
 const unknownAgent = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // used if the token may not read agent/self
@@ -91,7 +92,7 @@ function show() {
   current.update(everything);
   if (before === place && current.list) current.list.resume(scroll, row);
   document.title = `${current.title} · muster`;
-  for (const link of nav.children) {
+  for (const link of pageLinks) {
     if (link.dataset.page === route.page) {
       link.setAttribute("aria-current", "page");
       link.scrollIntoView({ block: "nearest", inline: "nearest" });
@@ -145,7 +146,7 @@ document.addEventListener("keydown", (event) => {
   }
   const act = { "/": () => document.getElementById("filter")?.focus(), "?": helpDialog, j: () => current?.list?.move(1), k: () => current?.list?.move(-1),
     u: () => current?.up && app.go(current.up) }[event.key]
-    ?? (nav.children[Number(event.key) - 1]?.hidden === false && (() => app.go(`#/${names[Number(event.key) - 1]}${event.key === "3" ? "/" : ""}`)));
+    ?? (pageLinks[Number(event.key) - 1]?.hidden === false && (() => app.go(`#/${names[Number(event.key) - 1]}${event.key === "3" ? "/" : ""}`)));
   if (!act) return;
   event.preventDefault();
   act();
