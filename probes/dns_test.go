@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/dns/dnstest"
 )
 
 // zone answers a query from a few fixed records.
@@ -163,15 +164,13 @@ func TestDNSOverTCP(t *testing.T) {
 		}, catalog.Critical, "no DNS message"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			at := serveUDP(t, func(p []byte) []byte {
+			l, udp := dnstest.Listen(t)
+			at := serveUDPOn(t, udp, func(p []byte) []byte {
 				m := zone(t, p)
 				m.Truncated, m.Answer = true, nil
 				return packed(t, m)
 			})
-			l, err := net.Listen("tcp", at)
-			if err != nil {
-				t.Skipf("the TCP port of %s is taken: %v", at, err)
-			}
+
 			done := make(chan struct{})
 			go func() {
 				defer close(done)

@@ -18,6 +18,11 @@ func serveUDP(t *testing.T, answer func(packet []byte) []byte) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveUDPOn(t, conn, answer)
+}
+
+// serveUDPOn is serveUDP for a socket that is bound already.
+func serveUDPOn(t *testing.T, conn net.PacketConn, answer func(packet []byte) []byte) string {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		buf := make([]byte, 64<<10)

@@ -21,6 +21,7 @@ import (
 	"muster/catalog/pkg/testhost"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent"
+	"muster/dns/dnstest"
 )
 
 // fakeDaemon records the calls that it gets, and can be slow to stop.
@@ -243,15 +244,8 @@ func TestNotifiesSystemd(t *testing.T) {
 // TestSocketActivation passes a TCP and a UDP socket to the real binary, as systemd does.
 func TestSocketActivation(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l, c := dnstest.Listen(t)
 	defer l.Close()
-	c, err := net.ListenPacket("udp", l.Addr().String())
-	if err != nil {
-		t.Skipf("the port is not free over UDP: %v", err)
-	}
 	defer c.Close()
 	// LISTEN_PID must be the ID of the process that gets the sockets.
 	cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=2 LISTEN_FDNAMES=dns:dns exec "$0" "$@"`, binary(t),
