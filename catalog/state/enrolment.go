@@ -325,8 +325,11 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		} else {
 			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule)
 		}
-		if scalarsOf(s).aclSource.EverCopied() || scalarsOf(s).aclSource != nil && !c.hasACL {
-			p.record(recordACLSource, new(scalarsOf(s).aclSource.Next())) // the last record counts; its version refuses plans from before the restore
+
+		source := scalarsOf(s).aclSource
+		if source.EverCopied() || (source != nil && !c.hasACL) {
+			// The last record counts. Its version refuses plans from before the restore.
+			p.record(recordACLSource, new(source.Next()))
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})

@@ -83,10 +83,11 @@ func (t *tables) resetZoneIndex(index uint64) {
 
 // ZoneSerial returns the serial of the zones' SOA records. ok is false before level 3.
 func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
-	if scalarsOf(s).zone == nil {
+	zone := scalarsOf(s).zone
+	if zone == nil {
 		return 0, false
 	}
-	return scalarsOf(s).zone.Serial(), true
+	return zone.Serial(), true
 }
 
 // OnlyPassing reports whether the servers leave instances in warning out of answers. An agent's own setting may differ.

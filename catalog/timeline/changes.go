@@ -30,7 +30,9 @@ func (d *deriver) changes(w *state.Writes) {
 		d.change(api.HistoryMethod, actionOf(m), rowOf(m).Method.Name, detail)
 	}
 	for _, r := range w.BindingRules {
-		d.change(api.HistoryRule, actionOf(r), rowOf(r).ID, fmt.Sprintf("%s binds the %s %s", rowOf(r).AuthMethod, rowOf(r).BindType, rowOf(r).BindName))
+		rule := rowOf(r)
+		detail := fmt.Sprintf("%s binds the %s %s", rule.AuthMethod, rule.BindType, rule.BindName)
+		d.change(api.HistoryRule, actionOf(r), rule.ID, detail)
 	}
 	d.records(w.Records)
 	for _, q := range w.Queries {
@@ -309,7 +311,10 @@ func (d *deriver) records(writes []state.Write[dynamic.Record]) {
 			continue
 		}
 		rtype, data := d.recordText(rowOf(w))
-		e := api.HistoryEvent{Kind: api.HistoryRecord, Action: actionOf(w), Name: rowOf(w).Owner.String(), Detail: catalog.FirstLine(rtype + " " + data), By: by}
+		e := api.HistoryEvent{
+			Kind: api.HistoryRecord, Action: actionOf(w), Name: rowOf(w).Owner.String(),
+			Detail: catalog.FirstLine(rtype + " " + data), By: by,
+		}
 		if by == nil && w.New == nil && w.Old.Lifetime > 0 {
 			e.Detail = join(e.Detail, "its lifetime ended")
 		}

@@ -121,7 +121,9 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
 			fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
 		}
-		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {
+
+		matters := forHealth && (check.Against || disputed(&check))
+		if !matters && !verbose {
 			continue
 		}
 		state, output := describeCheck(&check), check.Output
