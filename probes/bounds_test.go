@@ -29,20 +29,3 @@ func TestUsualDurationFollowsMostProbes(t *testing.T) {
 		}
 	}
 }
-
-func TestCalmTimeIsBoundedAndEnds(t *testing.T) {
-	l := lateness{durations: []time.Duration{time.Millisecond}}
-	now := time.Now()
-	for range 100 {
-		l.waiting(minOverdue, now)
-		l.probed(attempt{}, catalog.Critical, now)
-	}
-	if l.calm != maxCalm {
-		t.Errorf("after many relapses a check must be prompt for %v, want %v", l.calm, maxCalm)
-	}
-
-	l.waiting(minOverdue, now.Add(relapseWindow))
-	if l.calm != 0 {
-		t.Errorf("old relapses still cost %v", l.calm)
-	}
-}

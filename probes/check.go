@@ -114,13 +114,16 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 	if c.stopped {
 		return false
 	}
-	c.state, counted = c.state.next(res.Status, seen, by, c.thresholds)
+	c.state, counted = c.state.next(res.Result, seen, by, c.thresholds)
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	if catalog.IsTagCheck(c.def.ID) {
 		c.socket = c.socket.after(c.listener)
 	}
 	if c.thresholds.fast {
 		c.lateness.probed(res, c.state.status, seen)
+	}
+	if c.thresholds.weighsErrors() {
+		c.noteErrors(res, by)
 	}
 	c.save()
 
@@ -170,7 +173,7 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	if c.state.unconfirmed() {
 		res.Condition = health.Unconfirmed
 	}
-	if c.lateness.late {
+	if c.lateness.late || c.state.relapsing() {
 		res.Condition = health.Late
 	}
 	if err := c.runner.cfg.Report(c.def.ID, res); err != nil {
@@ -180,6 +183,8 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	case s == c.reported && res.Condition == c.reportedAs:
 	case c.state.unconfirmed():
 		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
+	case c.state.relapsing():
+		c.log.Warn("check is late: it fails some of its probes", "output", truncate(c.state.errors.last, loggedOutput))
 	case res.Condition == health.Late && (s == c.reported || c.reported == ""):
 		c.log.Warn("check is late: its probe takes much longer than usual", "usual", c.lateness.usual().Round(time.Millisecond))
 	case s == c.reported && c.reportedAs == health.Late:

@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	grpcstatus "google.golang.org/grpc/status"
 
 	"muster/catalog"
@@ -27,7 +29,7 @@ func openGRPC(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 			return errorResult(ctx, "gRPC "+def.GRPC, err)
 		}
 		defer conn.Close()
-		res := probeGRPC(ctx, conn, def.GRPC, service)
+		res := probeGRPC(ctx, conn, def, service)
 		if err := ownErr.Load(); err != nil && res.Status == catalog.Critical {
 			return errorResult(ctx, "gRPC "+def.GRPC, *err)
 		}
@@ -66,13 +68,24 @@ func newGRPC(
 }
 
 // probeGRPC queries the health of a service. An empty name means the whole server.
-func probeGRPC(ctx context.Context, conn *grpc.ClientConn, what, service string) Result {
-	what = "gRPC " + what
-	resp, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{Service: service})
+func probeGRPC(ctx context.Context, conn *grpc.ClientConn, def *catalog.CheckDefinition, service string) Result {
+	what := "gRPC " + def.GRPC
+	request := &healthpb.HealthCheckRequest{Service: service}
+
+	var header, trailer metadata.MD // empty unless the server replies
+	resp, err := healthpb.NewHealthClient(conn).Check(ctx, request, grpc.Header(&header), grpc.Trailer(&trailer))
 	if err != nil {
 		s := grpcstatus.Convert(err)
-		return errorResult(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
+		res := errorResult(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
+
+		// A server's own error is a reply, as HTTP's 503 is. But only NOT_SERVING denies a role.
+		replied := len(header)+len(trailer) > 0 && ctx.Err() == nil && s.Code() != codes.DeadlineExceeded
+		if replied && !catalog.IsTagCheck(def.ID) {
+			res.Unanswered = false
+		}
+		return res
 	}
+
 	if resp.Status != healthpb.HealthCheckResponse_SERVING {
 		return Result{Status: catalog.Critical, Output: what + ": " + resp.Status.String()}
 	}

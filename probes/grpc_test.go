@@ -172,3 +172,26 @@ func TestGRPCMalformedResponses(t *testing.T) {
 		})
 	}
 }
+
+func TestGRPCErrorReplies(t *testing.T) {
+	h := health.NewServer()
+	h.SetServingStatus("bad", healthpb.HealthCheckResponse_NOT_SERVING)
+	at := serveGRPC(t, h).Addr().String()
+
+	for _, c := range []struct {
+		name, id, target string
+		timeout          time.Duration
+		isReply          bool
+	}{
+		{"NOT_SERVING", "c", at + "/bad", longTimeout, true},
+		{"an error of the server", "c", at + "/unknown", longTimeout, true},
+		{"which denies no role", catalog.TagCheckID("db", "primary"), at + "/unknown", longTimeout, false},
+		{"a closed port", "c", closedPort(t), longTimeout, false},
+		{"a timeout", "c", serveGRPC(t, slowHealth{}).Addr().String(), shortTimeout, false},
+	} {
+		res := runProbe(t, openGRPC, catalog.CheckDefinition{ID: c.id, GRPC: c.target}, c.timeout)
+		if res.Status != catalog.Critical || res.isErrorReply() != c.isReply {
+			t.Errorf("%s: %+v, want a failure that is a reply: %t", c.name, res, c.isReply)
+		}
+	}
+}

@@ -15,8 +15,8 @@ import (
 
 // changesOf runs an HTTP check for a time. It returns each change of its status or condition, as "SECONDS:WHAT".
 //
-// replies has a word for each probe, and the last one repeats. A word is "ok", "503", or the time that a success takes.
-// "3*ok" stands for three words.
+// replies has a word for each probe, and the last one repeats. A word is "ok", "503", "refused", the time that a success
+// takes, or that of an error, as in "503@1s". "3*ok" stands for three words.
 func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts time.Duration) (changes string, probes int) {
 	var words []string
 	for word := range strings.FieldsSeq(replies) {
@@ -33,8 +33,13 @@ func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts 
 	reply := func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		word := words[min(probes, len(words)-1)]
 		probes++
-		if word == "503" {
-			return Result{Status: catalog.Critical, Output: word}
+		if word == "refused" {
+			return Result{Status: catalog.Critical, Output: word, Unanswered: true}
+		}
+		if code, delay, _ := strings.Cut(word, "@"); code == "503" {
+			takes, _ := time.ParseDuration(delay)
+			<-time.After(takes)
+			return Result{Status: catalog.Critical, Output: code}
 		}
 
 		takes, _ := time.ParseDuration(word) // "ok" takes no time
@@ -58,8 +63,11 @@ func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts 
 			if report.condition != "" {
 				is = string(report.condition)
 			}
+			if report.condition == health.Late && report.output == health.RelapseOutput("503") {
+				is = "relapse"
+			}
 			if is != last {
-				changes += fmt.Sprintf(" %v:%s", report.seen.Sub(began).Seconds(), is)
+				changes += fmt.Sprintf(" %v:%s", float64(report.seen.Sub(began).Milliseconds())/1000, is)
 			}
 			last = is
 		}
@@ -74,12 +82,33 @@ func TestFastCheck(t *testing.T) {
 		def           def
 		replies, want string
 	}{
-		{"one error is never confirmed", def{}, "3*ok 503 ok", "3:unconfirmed 3.25:passing"},
-		{"nor are errors for under 2 s", def{}, "3*ok 8*503 ok", "3:unconfirmed 5:passing"},
-		{"errors for 2 s are", def{}, "3*ok 10*503 ok", "3:unconfirmed 5:critical 7:passing"},
-		{"a slow reply confirms no error", def{}, "3*ok 503 5s ok", "3:unconfirmed 8.25:passing"},
-		{"a hang does", def{}, "3*ok 503 1h", "3:unconfirmed 13.25:critical"},
+		{"one error changes nothing", def{}, "3*ok 503 ok", ""},
+		{"a second one is critical", def{}, "3*ok 2*503 ok", "3.1:unconfirmed 3.25:passing"},
+		{"errors of 200 ms take two probes", def{}, "3*ok 2*503@200ms ok", "3.4:unconfirmed 3.4:passing"},
+		{"a slower one counts at once", def{}, "3*ok 503@210ms ok", "3.21:unconfirmed 3.25:passing"},
+		{"so does a closed port", def{}, "3*ok refused ok", "3:unconfirmed 3.25:passing"},
+		{"an error before a hang is late", def{}, "3*ok 503 5s ok", "4.35:late 8.1:passing"},
+
+		{"errors for 5 s are not confirmed", def{}, "3*ok 22*503 ok", "3.1:unconfirmed 8.25:passing"},
+		{"longer ones are", def{}, "3*ok 23*503 ok", "3.1:unconfirmed 8.25:critical 9.25:passing"},
+		{"a closed port is confirmed after 2 s", def{}, "3*ok refused", "3:unconfirmed 5:critical"},
+		{"also after errors", def{}, "3*ok 13*503 refused", "3.1:unconfirmed 6:critical"},
+		{"a slow reply confirms no error", def{}, "3*ok 2*503 7s ok", "3.1:unconfirmed 10.25:passing"},
+		{"a hang does", def{}, "3*ok 2*503 1h", "3.1:unconfirmed 13.25:critical"},
+
+		{"a relapse lasts until three regular probes pass", def{}, "3*ok 503 ok 503 ok", "4.1:relapse 7:passing"},
+		{"an error after two of them is one", def{}, "3*ok 503 3*ok 503 ok", "6.1:relapse 9:passing"},
+		{"an error after three is not", def{}, "3*ok 503 4*ok 503 ok", ""},
+		{"each error prolongs it", def{}, "3*ok 503 ok 503 3*ok 503 ok", "4.1:relapse 10:passing"},
+		{"it gets no quick retries", def{}, "3*ok 503 ok 2*503 ok", "4.1:unconfirmed 5:relapse 7:passing"},
+		{"its lasting errors are confirmed", def{}, "3*ok 503 ok 503", "4.1:unconfirmed 10:critical"},
+		{"a restart ends it", def{}, "3*ok 503 ok 503 ok refused 503 ok", "4.1:relapse 5:unconfirmed 5.5:passing"},
+		{"a hang may follow it", def{}, "3*ok 503 ok 503 ok 1h", "4.1:relapse 15:unconfirmed 17.25:critical"},
+
 		{"a threshold comes before the 2 s", def{FailuresBeforeCritical: 2}, "3*ok 503", "4:unconfirmed 6:critical"},
+		{"and knows no relapse", def{FailuresBeforeCritical: 2}, "3*ok 503 ok 503 ok", ""},
+		{"with flap_limit, the first error counts", def{FlapLimit: 4}, "3*ok 503", "3:unconfirmed 5:critical"},
+		{"also with success_before_passing", def{SuccessBeforePassing: 2}, "3*ok 503", "3:unconfirmed 5:critical"},
 
 		{"a hang is late until the timeout", def{}, "3*ok 1h", "4.25:late 13:unconfirmed 15.25:critical"},
 		{"or until its own timeout", def{Timeout: 3 * time.Second}, "3*ok 1h", "4.25:late 6:unconfirmed 8.25:critical"},
@@ -89,26 +118,16 @@ func TestFastCheck(t *testing.T) {
 		{"nor is an endpoint that always takes 2 s", def{}, "2s", ""},
 		{"until it takes twice as long", def{}, "3*2s 5s 2s", "10:late 13:passing"},
 		{"a slow start sets no pace", def{}, "8s 2*ok 4s ok", "11.25:late 14:passing"},
-		{"a lasting change does", def{}, "40*ok 2s", "41.25:late 74:passing"},
-		{"a relapse needs a calm time", def{}, "3*ok 2s ok 2s ok", "4.25:late 5:passing 7.25:late 12:passing"},
-		{"unless it is a minute later", def{}, "3*ok 2s 60*ok 2s ok", "4.25:late 5:passing 66.25:late 67:passing"},
-		{"or the program restarts", def{}, "3*ok 2s ok 2s 503 ok", "4.25:late 5:passing 7.25:late 8:unconfirmed 8.25:passing"},
+		{"a lasting change does, after ten minutes", def{}, "40*ok 2s", "41.25:late 674:passing"},
+		{"failed probes never do", def{}, "3*ok 40*503@1s ok 1.6s ok", "4:unconfirmed 9:critical 43:passing 45.25:late 45.6:passing"},
+		{"nor does a slow success that ends a failure", def{}, "ok refused 2s refused 2s 2s ok",
+			"1:unconfirmed 3.25:passing 3.25:unconfirmed 5.5:passing 6.75:late 7.5:passing"},
+		{"each lateness ends with a prompt reply", def{}, "3*ok 2s ok 2s ok", "4.25:late 5:passing 7.25:late 8:passing"},
 
 		{"a check with an interval is never late", def{Interval: time.Second, Timeout: 10 * time.Second}, "3*ok 1h", "13:critical"},
 	} {
-		if got, _ := changesOf(t, c.def, c.replies, 2*time.Minute); got != c.want {
+		if got, _ := changesOf(t, c.def, c.replies, 15*time.Minute); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
-		}
-	}
-}
-
-// However often an endpoint is slow, it causes at most four changes a minute.
-func TestWaveringCausesFewChanges(t *testing.T) {
-	for _, prompt := range []int{1, 2, 5, 10, 20, 33, 70} {
-		replies := strings.Repeat(fmt.Sprint(prompt, "*ok 1.3s "), 1000)
-		changes, _ := changesOf(t, catalog.CheckDefinition{}, replies, 20*time.Minute)
-		if n := len(strings.Fields(changes)); n == 0 || n > 4*20 {
-			t.Errorf("one slow reply after %d prompt ones causes %d changes in 20 minutes", prompt, n)
 		}
 	}
 }
@@ -127,13 +146,37 @@ func TestRetryAfterAFailure(t *testing.T) {
 		{"up to the interval", def{}, "ok 503", "10:critical", 9},
 		{"failures count by the interval", def{FailuresBeforeCritical: 3}, "ok 3*503 ok", "30:critical 31:passing", 7},
 		{"so do successes", def{SuccessBeforePassing: 3}, "ok 503 ok", "10:critical 31:passing", 7},
-		{"and flapping", def{FlapLimit: 2}, "ok 503 ok 503 ok", "10:critical 11:passing 21:critical 22:passing", 8},
+		{"and flapping", def{FlapLimit: 2}, "ok 503 ok 503 ok", "10:critical 11:passing 21:critical 31:passing", 7},
 		{"which still holds a check", def{FlapLimit: 2}, "ok 503 2*ok 503 ok", "10:critical 11:passing 31:critical 51:passing", 7},
 	} {
 		c.def.Interval = 10 * time.Second
 		if got, probes := changesOf(t, c.def, c.replies, 59*time.Second); got != c.want || probes != c.probes {
 			t.Errorf("%s: %q by %d probes, want %q by %d", c.name, got, probes, c.want, c.probes)
 		}
+	}
+}
+
+func TestRepeatedFailureGetsNoRetry(t *testing.T) {
+	for _, c := range []struct{ name, replies, want string }{
+		{"within ten intervals", "ok 503 9*ok 503 ok", "10:critical 11:passing 101:critical 111:passing"},
+		{"a later one does", "ok 503 10*ok 503 ok", "10:critical 11:passing 111:critical 112:passing"},
+		{"the time counts from the end of an outage", "ok 20*503 ok 503 ok", "10:critical 180:passing 190:critical 200:passing"},
+	} {
+		got, _ := changesOf(t, catalog.CheckDefinition{Interval: 10 * time.Second}, c.replies, 5*time.Minute)
+		if got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFailuresOfAStartAreNotRepeated(t *testing.T) {
+	var h failureHistory
+	for _, result := range []catalog.Status{catalog.Critical, catalog.Passing, catalog.Critical} {
+		h.note(result, time.Now(), time.Hour)
+	}
+
+	if h.repeated {
+		t.Error("a failure before the first success makes the next one a repeated one")
 	}
 }
 

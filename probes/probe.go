@@ -27,6 +27,9 @@ func (r Result) reply() catalog.Status {
 	return r.Status
 }
 
+// isErrorReply reports whether the target itself has said that it fails.
+func (r Result) isErrorReply() bool { return r.reply() == catalog.Critical }
+
 // A probe tests a check's target once. It returns soon after ctx ends, if it can; see [prober].
 // Calls for one check never overlap.
 type probe func(ctx context.Context, def *catalog.CheckDefinition) Result

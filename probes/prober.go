@@ -33,6 +33,8 @@ type attempt struct {
 	start  time.Time
 	took   time.Duration
 	paused bool // the agent did not run for a part of that time
+
+	doubted *Result // the error reply because of which this probe ran, or nil
 }
 
 func newProber(c *check, fallback time.Duration, open opener) *prober {

@@ -20,6 +20,8 @@ const (
 	// After startupWindow, the delay grows by a startupBackoff-th of the time beyond it, until it reaches the interval.
 	startupWindow  = 30 * time.Second
 	startupBackoff = 8
+	// A failure gets no retries if another has ended within so many intervals before it.
+	retrylessIntervals = 10
 )
 
 // periodic returns the runFunc of a kind that probes its target at an interval. fallback is the default timeout.
@@ -33,7 +35,7 @@ func periodic(fallback time.Duration, open opener) runFunc {
 		defer s.timer.Stop()
 		for s.wait(ctx) {
 			by := s.trigger()
-			a, ok := p.probeOnce(ctx, by != byInterval)
+			a, ok := p.probeUntilSure(ctx, by != byInterval)
 			if !ok {
 				return
 			}
@@ -63,6 +65,32 @@ type schedule struct {
 	lastResult catalog.Status // of the last probe; empty if inconclusive
 	backoff    time.Duration  // from the next failure to its retry
 	retryAt    time.Time      // of the retry after a failure, or zero
+	failures   failureHistory
+}
+
+// failureHistory tells a single outage from failures that keep returning.
+type failureHistory struct {
+	succeeded bool      // at least once. Failures before that are part of the program's start
+	failing   bool      // the last probe has failed
+	last      time.Time // of the last failed probe
+	repeated  bool      // the current failure began soon after another
+}
+
+// note records a probe. A failure is repeated if it begins within window of the last one.
+func (h *failureHistory) note(result catalog.Status, at time.Time, window time.Duration) {
+	if succeeded(result) {
+		h.succeeded = true
+		h.failing = false
+	}
+	if result != catalog.Critical || !h.succeeded {
+		return
+	}
+
+	if !h.failing {
+		h.repeated = at.Sub(h.last) <= window
+	}
+	h.failing = true
+	h.last = at
 }
 
 func newSchedule(c *check) *schedule {
@@ -70,6 +98,7 @@ func newSchedule(c *check) *schedule {
 	s := &schedule{
 		check: c, pace: newPacer(max(interval, catalog.MinInterval), c.succeeded, c.startedWith),
 		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(), backoff: initialRetry,
+		failures: failureHistory{succeeded: c.succeeded},
 	}
 	if !c.edited { // an edited check still has its old target's status, so probe it at once
 		s.due = s.soon()
@@ -135,6 +164,7 @@ func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) 
 	if succeeded(result) {
 		s.opened = time.Time{}
 	}
+	s.failures.note(result, start, retrylessIntervals*s.pace.interval)
 	s.planRetry(start, result)
 	s.arm(start)
 }
@@ -142,6 +172,9 @@ func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) 
 // planRetry sets the time of an extra probe after a failure that has made an HTTP or gRPC check critical. One 502 would
 // otherwise keep a healthy instance out for a whole interval. Other kinds get none: a script is expensive, and a
 // database counts the connections of a TCP check against its host.
+//
+// A repeated failure gets none either. An instance that fails half of its requests would be out only until a retry is
+// lucky, and then in for a whole interval.
 func (s *schedule) planRetry(start time.Time, result catalog.Status) {
 	s.retryAt = time.Time{}
 	if kind := s.check.def.Kind(); kind != catalog.KindHTTP && kind != catalog.KindGRPC {
@@ -154,6 +187,7 @@ func (s *schedule) planRetry(start time.Time, result catalog.Status) {
 		s.backoff = initialRetry
 	case result != catalog.Critical, v.flaps.held: // it waits for a threshold, or for a calm time
 	case s.pace.retry > 0: // the pacer retries a new check itself
+	case s.failures.repeated:
 	case s.backoff < s.pace.interval:
 		s.retryAt = start.Add(s.backoff)
 		s.backoff *= 2
@@ -175,8 +209,10 @@ func (s *schedule) arm(last time.Time) {
 
 // retryDelay returns the time from the probe that began at last to an extra one, or 0 if there is none.
 func (s *schedule) retryDelay(last time.Time) time.Duration {
-	switch {
-	case s.check.current().unconfirmed():
+	switch v := s.check.current(); {
+	case v.errors.relapsed: // a lucky retry would only end the failure sooner
+		return 0
+	case v.unconfirmed():
 		return quickRetry
 	case s.opened.IsZero():
 		return 0

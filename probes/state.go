@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // thresholds are the numbers of consecutive results that change a status. All are at least 1.
@@ -31,6 +32,12 @@ func thresholdsOf(def *catalog.CheckDefinition) thresholds {
 	return t
 }
 
+// weighsErrors reports whether the rules for error replies apply; see relapse.go and [maxErrorGap]. A user who sets
+// thresholds or flap_limit has chosen other rules.
+func (t thresholds) weighsErrors() bool {
+	return t.fast && t.successes == 1 && t.criticals == 1 && t.damping.limit == 0
+}
+
 // checkState is a check's status and the streak of results behind it. As in Consul, a warning counts as a success.
 type checkState struct {
 	status    catalog.Status
@@ -43,6 +50,7 @@ type checkState struct {
 	gapSince time.Time
 	// retried says that a retry has ended a failure. Flapping counts that change only at the next probe.
 	retried bool
+	errors  recentErrors
 }
 
 // trigger says why a probe ran.
@@ -55,20 +63,34 @@ const (
 	byRetry            // after a confirmed failure; see [schedule.planRetry]
 )
 
-// maxGap is how long a failure stays unconfirmed. Most restarts are shorter.
-const maxGap = 2 * time.Second
+const (
+	// maxGap is how long a failure stays unconfirmed. Most restarts are shorter.
+	maxGap = 2 * time.Second
+	// maxErrorGap replaces it for error replies. A program that replies still runs, and may work under its locks. Its
+	// database often stalls for a few seconds.
+	maxErrorGap = 5 * time.Second
+)
+
+// confirmsAfter returns how old a gap must be before a failed probe confirms it.
+func (t thresholds) confirmsAfter(failure Result) time.Duration {
+	if t.weighsErrors() && failure.isErrorReply() {
+		return maxErrorGap
+	}
+	return maxGap
+}
 
 // next returns the state after a probe, and whether its result counted toward the thresholds.
 //
 // A failure that only the listener watch has seen is a gap, which the probes at the interval would probably have missed.
 // The first success ends it as if nothing had failed. It becomes an ordinary failure when it lasts, or when another
 // probe fails. A fast check sees as much as the watch, so only time confirms its failures.
-func (v checkState) next(result catalog.Status, at time.Time, by trigger, t thresholds) (_ checkState, counted bool) {
+func (v checkState) next(res Result, at time.Time, by trigger, t thresholds) (_ checkState, counted bool) {
+	result := res.Status
 	failed := result == catalog.Critical
 	mayBeShort := failed && (by == byListener || t.fast)
 
 	if v.unconfirmed() {
-		if mayBeShort && at.Sub(v.gapSince) < maxGap {
+		if mayBeShort && at.Sub(v.gapSince) < t.confirmsAfter(res) {
 			return v, false
 		}
 
@@ -108,6 +130,9 @@ func (v checkState) failureTurnsCritical(by trigger, t thresholds) bool {
 
 // unconfirmed reports whether the check is critical only because of a gap.
 func (v checkState) unconfirmed() bool { return !v.gapSince.IsZero() }
+
+// relapsing reports whether the check is healthy, but late because its errors keep returning.
+func (v checkState) relapsing() bool { return v.errors.relapsed && v.status.Healthy() }
 
 // initialState returns the state of a check that has a status but no results. A passing check starts at its success
 // threshold, so that a first warning takes effect at once.
@@ -173,6 +198,10 @@ func (v checkState) applyThresholds(result catalog.Status, t thresholds) checkSt
 // output returns the check's output in at most limit bytes. It adds notes if the status differs from the result. The
 // flapping note comes first, because it overrides any result.
 func (v checkState) output(result Result, t thresholds, limit int) string {
+	if v.relapsing() {
+		return truncate(health.RelapseOutput(v.errors.last), limit)
+	}
+
 	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result.Status, t)
 	space := max(0, limit-len(flapping)-len(held))
 	return flapping + truncate(result.Output, space) + held

@@ -196,8 +196,11 @@ type CheckStanding struct {
 	// Listener says whether the target's listening socket is watched: "watched", "closed", "hidden", "remote",
 	// "unavailable" or "off". It is empty if that is not known yet, or if the check has no such socket.
 	Listener string
-	// Late says that a probe is overdue. Status and Output are those of the last probe that ended.
+	// Late says that DNS prefers other instances, although the check passes or warns.
 	Late bool `json:",omitempty"`
+	// LateCause is "slow" if a probe is overdue, and "relapse" if errors keep returning. It is empty if that is unknown, as
+	// with discard_check_output.
+	LateCause string `json:",omitempty"`
 }
 
 // CheckTransition is one change of a check's status.

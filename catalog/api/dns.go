@@ -143,7 +143,7 @@ type ExplainedInstance struct {
 	Guard    string
 	GuardWhy string // human-readable form of the field above
 	Checks   []ExplainedCheck
-	// Late says that a probe is overdue. If that takes the instance out, Verdict is "late".
+	// Late says that one of its checks is late. If that takes the instance out, Verdict is "late".
 	Late bool `json:",omitempty"`
 	// Datacenter is set if the name covers several datacenters.
 	Datacenter string `json:",omitempty"`
@@ -175,8 +175,9 @@ type ExplainedCheck struct {
 	OrBefore    bool       // the status may be older: Since is when this agent first saw it
 	// Transitions are the last status changes, oldest first. They are null if only another agent knows.
 	Transitions []CheckTransition
-	// Late says that its probe is overdue. Status and Output are those of the last probe that ended.
-	Late bool `json:",omitempty"`
+	// Late and LateCause are as in [CheckStanding].
+	Late      bool   `json:",omitempty"`
+	LateCause string `json:",omitempty"`
 	// Uncommitted is set for evidence that this agent's DNS uses, but that its catalog does not have. Output describes it.
 	Uncommitted bool            `json:",omitempty"`
 	Listener    string          `json:",omitempty"` // see [CheckStanding]; only for checks of this agent

@@ -112,7 +112,7 @@ type HistoryState struct {
 	// WhenAllCritical is that key of the instance's guard. Failed means that the guard still counts its failure.
 	WhenAllCritical string `json:",omitempty"`
 	Failed          bool   `json:",omitempty"`
-	// Late means that a probe is overdue.
+	// Late means that a probe is overdue, or that errors keep returning.
 	Late bool `json:",omitempty"`
 	// Priority is dns.priority of the instance, or nil for the default.
 	Priority *int `json:",omitempty"`

@@ -9,7 +9,7 @@ type Census struct {
 	InDNS int
 	// Failing counts those that are out by their own status, apart from maintenance.
 	Failing int
-	// Late counts those among Passing and Warning whose probe is overdue, in DNS or not.
+	// Late counts those among Passing and Warning that are late, in DNS or not.
 	Late int
 }
 

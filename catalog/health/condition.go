@@ -37,7 +37,8 @@ const Unconfirmed catalog.Condition = "unconfirmed"
 // failed. It moves no exclusive tag.
 const Pending catalog.Condition = "pending"
 
-// Late is the condition of a passing or warning check whose probe is overdue. It changes only DNS; see late.go.
+// Late is the condition of a passing or warning check whose probe is overdue, or whose errors keep returning. It changes
+// only DNS; see late.go.
 const Late catalog.Condition = "late"
 
 // The conditions of the checks that an overlay adds. The catalog never stores them.

@@ -14,7 +14,7 @@ type Instance struct {
 	Evidence catalog.Condition
 	Warns    bool // with HostDown: it is in warning apart from that
 
-	// Late says that it passes or warns, and that a probe is overdue. It is false while its agent does not report, because
+	// Late says that it passes or warns, and that a check is [Late]. It is false while its agent does not report, because
 	// that agent could not take it back.
 	Late     bool
 	Priority int // as in DNS: those with the lowest are active, and the others are stand-bys

@@ -1,7 +1,9 @@
 package health
 
 import (
+	"cmp"
 	"math"
+	"strings"
 
 	"muster/catalog"
 )
@@ -15,6 +17,55 @@ import (
 
 // IsLate reports whether a check makes its instance late.
 func IsLate(c *catalog.Check) bool { return c.Condition == Late && c.ServiceID != "" }
+
+// relapsePrefix starts the output of a check that is late because its errors keep returning. The replicated state has
+// one condition for both causes, and no answer depends on the cause. Agents of other releases read this text.
+const relapsePrefix = "relapse: "
+
+// RelapseOutput returns the output of a check in a relapse. lastError is the output of its last failed probe.
+func RelapseOutput(lastError string) string {
+	return relapsePrefix + "it fails some of its probes. The last error:\n" + lastError
+}
+
+// LateCause says why a check is late. The HTTP API has these values.
+type LateCause string
+
+// The causes.
+const (
+	Slow    LateCause = "slow"
+	Relapse LateCause = "relapse"
+)
+
+// CauseOfLate returns why a check is late. It is empty if the check is not, or if its agent keeps no output.
+func CauseOfLate(c *catalog.Check) LateCause {
+	switch {
+	case !IsLate(c), len(c.Output) < len(relapsePrefix):
+		return ""
+	case strings.HasPrefix(c.Output, relapsePrefix):
+		return Relapse
+	}
+	return Slow
+}
+
+// Describe returns the cause in words.
+func (c LateCause) Describe() string {
+	switch c {
+	case Slow:
+		return "its probe is overdue"
+	case Relapse:
+		return "it fails some of its probes"
+	}
+	return "its probes are slow, or some fail"
+}
+
+// DescribeLate says why an instance with these checks is late.
+func DescribeLate(checks []*catalog.Check) string {
+	var cause LateCause
+	for _, c := range checks {
+		cause = cmp.Or(cause, CauseOfLate(c))
+	}
+	return cause.Describe()
+}
 
 // lateRule says which late instances of a name yield. With the zero value, all stay.
 type lateRule struct {

@@ -138,6 +138,9 @@ func (s *Store) Report(checkID string, res health.Result) error {
 		s.applyTagChecks(st.row.ServiceID)
 	}
 	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition || res.Restarted
+	if health.CauseOfLate(st.row) != health.CauseOfLate(old.row) {
+		statusChanged = true
+	}
 	if statusChanged || st.row.Output != old.row.Output {
 		s.journal.save(st, statusChanged)
 		s.markCheck(st.row)

@@ -85,3 +85,28 @@ func TestLatenessEndsWithTheAgent(t *testing.T) {
 		}
 	})
 }
+
+// The cause is in the output, whose changes otherwise wait for minutes.
+func TestCauseOfLatenessIsSynced(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
+		_, err := b.Apply(t.Context(), &command.SetLevel{Level: catalog.LevelLate})
+		must(t, err, b.store.Register(svc("a", fast("c")), false))
+
+		for _, step := range []struct {
+			output string
+			want   health.LateCause
+		}{
+			{"HTTP GET /: 200 OK", health.Slow},
+			{health.RelapseOutput("HTTP GET /: 503"), health.Relapse},
+			{"HTTP GET /: 200 OK Output: relapse: none", health.Slow},
+			{"", ""},
+		} {
+			must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Condition: health.Late, Output: step.output}))
+			time.Sleep(time.Second)
+
+			if got := health.CauseOfLate(b.state.Snapshot().Check(self.Name, "c")); got != step.want {
+				t.Errorf("after the output %q, the catalog has the cause %q, want %q", step.output, got, step.want)
+			}
+		}
+	})
+}

@@ -94,8 +94,13 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 		condition = ""
 	}
 
+	output := st.row.Output
+	if health.CauseOfLate(st.row) == health.Relapse {
+		output = "" // it would outlast the relapse
+	}
+
 	write(st.check.def.ID, savedState{
-		Definition: st.fingerprint, Status: st.row.Status, Condition: condition, Output: st.row.Output,
+		Definition: st.fingerprint, Status: st.row.Status, Condition: condition, Output: output,
 		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, Transitions: st.transitions, Role: st.role,
 	})
 }

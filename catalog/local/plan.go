@@ -373,7 +373,7 @@ func sameInstance(want, have *catalog.Instance) bool {
 // sameStatus reports whether the catalog has a check's status, confirmation and lateness. A catalog below
 // [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
 func sameStatus(want, have *catalog.Check) bool {
-	if health.IsLate(want) != health.IsLate(have) {
+	if health.IsLate(want) != health.IsLate(have) || health.CauseOfLate(want) != health.CauseOfLate(have) {
 		return false
 	}
 	if have.Condition == health.Pending && want.Condition != health.Pending {

@@ -304,7 +304,7 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	}
 	switch {
 	case is.Late && !from.Late:
-		e.Detail = join(e.Detail, "late: its probe is overdue")
+		e.Detail = join(e.Detail, "late: "+health.DescribeLate(now.checks))
 	case from.Late && !is.Late && e.Detail == "":
 		e.Detail = "no longer late"
 	}

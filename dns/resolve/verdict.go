@@ -72,7 +72,7 @@ type Considered struct {
 	Weighed   bool           // Weight is set
 	Ramp      int            // percentage of its weight during slow start; otherwise 0
 	Health    health.Verdict // empty for a node
-	Late      bool           // a probe is overdue, whatever the verdict
+	Late      bool           // a check is late, whatever the verdict
 	// RTT is the estimated round trip time from this agent's node. It is nil if it is unknown or was not used.
 	RTT     *time.Duration
 	Verdict Verdict

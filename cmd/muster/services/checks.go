@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -90,7 +91,7 @@ func outputSummary(k *api.CheckStanding) string {
 	const width = 100
 
 	if k.Late {
-		return "late: a recent probe has taken much longer than usual"
+		return "late: " + health.LateCause(k.LateCause).Describe()
 	}
 
 	text := cmp.Or(strings.TrimSpace(k.Output), strings.TrimSpace(k.Notes))

@@ -35,9 +35,9 @@ Check  Status    Age  Changes  Output
 a      critical  1s   0        503 Service Unavailable at 10.0.0.7:8080
 `},
 		{Args: "checks", Requests: asks, Responses: map[string]string{asks: `200 [{"CheckID": "a", "Status": "passing", "Age": "1s",
-			"Output": "200 OK", "Late": true}]`}, Stdout: `
+			"Output": "200 OK", "Late": true, "LateCause": "slow"}]`}, Stdout: `
 Check  Status   Age  Changes  Output
-a      passing  1s   0        late: a recent probe has taken much longer than usual
+a      passing  1s   0        late: its probe is overdue
 `},
 		{Args: "checks -service nope", Responses: answers, Requests: asks, Stderr: "No checks match."},
 		{Args: "checks -filter x", Responses: answers, Requests: asks + "?filter=x", Code: 1, Stderr: "what is x"},

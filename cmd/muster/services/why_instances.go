@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 )
 
@@ -119,7 +120,7 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		}
 		if c.Late && check.Late {
 			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
-			fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
+			printLateness(w, &check)
 		}
 
 		matters := forHealth && (check.Against || disputed(&check))
@@ -148,6 +149,21 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		}
 		printObservers(w, &check, verbose)
 		printTransitions(w, check.Transitions, verbose)
+	}
+}
+
+// printLateness says why a check is late, and what ends that.
+func printLateness(w io.Writer, check *api.ExplainedCheck) {
+	switch health.LateCause(check.LateCause) {
+	case health.Slow:
+		fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
+	case health.Relapse:
+		fmt.Fprintln(w, "    It has failed, passed and failed again. This ends when three probes in a row pass.")
+		for _, line := range firstLines(check.Output) {
+			fmt.Fprintf(w, "    %s\n", line)
+		}
+	default:
+		fmt.Fprintln(w, "    Its probes are slow, or some of them fail. The log of its agent says which.")
 	}
 }
 

@@ -50,8 +50,10 @@ export function moreUrgent(a, b) {
 // status tells whether the instance is in DNS.
 export function dnsNote(considered) {
   if (considered.Status === "critical" && considered.Guard) return { short: "in DNS", why: considered.GuardWhy };
-  if (considered.Verdict === "late") return { short: "late, not in DNS", why: "its probe is overdue, and enough other instances are prompt" };
-  if (considered.Late && considered.Verdict !== "not-passing") return { short: "late", why: "its probe is overdue, but too few other instances are known to be prompt" };
+
+  const why = considered.Why.replace(/^late: /, ""); // the short note says that
+  if (considered.Verdict === "late") return { short: "late, not in DNS", why };
+  if (considered.Late && considered.Verdict !== "not-passing") return { short: "late", why };
   return ["not-passing", "not-reporting"].includes(considered.Verdict) ? { short: "not in DNS", why: considered.Why } : null;
 }
 

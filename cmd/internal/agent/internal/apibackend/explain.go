@@ -130,8 +130,11 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
 	}
-	if c.Late && out.In {
-		out.Why = "late, but too few other instances are known to be prompt"
+	switch {
+	case c.Late && out.In:
+		out.Why = "late: " + health.DescribeLate(c.Checks) + ", but too few others are known to do better"
+	case out.Verdict == string(health.Overdue):
+		out.Why = "late: " + health.DescribeLate(c.Checks) + ", and enough others can take over"
 	}
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
@@ -190,6 +193,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	}
 	out.Uncommitted = health.FromOverlay(c)
 	out.Late = health.IsLate(c)
+	out.LateCause = string(health.CauseOfLate(c))
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {
