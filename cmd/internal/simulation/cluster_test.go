@@ -163,6 +163,8 @@ var actions = map[string]map[string]action{
 		"service":     (*cluster).service,     // the same for all instances of the service Name
 		"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
 		"hang":        (*cluster).hang,        // At, Instance with a fast check; it answers no request for Time
+		"relapse":     (*cluster).relapse,     // the same, but every other request fails
+		"errors":      (*cluster).failProbes,  // the same, but every request fails
 		"promote":     (*cluster).promote,     // At, Instance with TagRules; it claims the exclusive tag, or with Off no longer
 		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it

@@ -357,6 +357,7 @@ type backend struct {
 	unreported bool // the agent has not taken its last report
 	warns      atomic.Bool
 	hangsUntil atomic.Pointer[time.Time]
+	errors     atomic.Pointer[errorReplies]
 	listeners  []net.Listener
 }
 
@@ -377,7 +378,10 @@ func (b *backend) listen(h *host) {
 			if until := b.hangsUntil.Load(); until != nil {
 				time.Sleep(time.Until(*until))
 			}
-			if b.warns.Load() {
+			switch {
+			case b.errors.Load().failsNext():
+				w.WriteHeader(http.StatusServiceUnavailable)
+			case b.warns.Load():
 				w.WriteHeader(http.StatusTooManyRequests)
 			}
 		}))

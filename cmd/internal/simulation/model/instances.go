@@ -111,8 +111,8 @@ type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
 	badCheck    fact[bool] // it has a second check, which is critical
-	late        fact[bool] // its probe is overdue
-	wasLate     bool
+	late        fact[bool] // its probe is overdue, or its errors keep returning
+	keepsLocks  time.Time  // until then, its failure ends no session
 	claims      fact[bool] // the check of PrimaryTag passes
 	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
 	promotedAt  time.Time  // when it was last promoted while no rival claimed the tag, or zero

@@ -6,28 +6,28 @@ import (
 )
 
 const (
-	lateTime    = 3 * time.Second  // until an instance that hangs is late
-	relapseTime = 34 * time.Second // until one that was late before is prompt again
+	lateTime   = 3 * time.Second            // until an instance that hangs or relapses is late
+	promptTime = time.Second + ChangeTime   // until one that answers again is back
+	steadyTime = 3*time.Second + ChangeTime // until one whose errors have ended is back
 )
 
 // Hangs records that an instance with a fast check answers nothing for a while.
 func (w *World) Hangs(label, id string, until time.Time) {
 	i := w.hosts[label].instances[id]
-	back := time.Second + ChangeTime
-	if i.wasLate {
-		back = relapseTime
-	}
-
-	i.wasLate = true
 	i.late.set(lateTime, true)
-	i.late.setAt(until, back, false)
+	i.late.setAt(until, promptTime, false)
+}
+
+// Relapses records that an instance with a fast check fails every other request for a while. Its status stays.
+func (w *World) Relapses(label, id string, until time.Time) {
+	i := w.hosts[label].instances[id]
+	i.late.set(lateTime, true)
+	i.late.setAt(until, steadyTime, false)
 }
 
 // MayBeLate records that an agent may have taken an instance for late.
 func (w *World) MayBeLate(label, id string) {
-	i := w.hosts[label].instances[id]
-	i.wasLate = true
-	i.late.tolerate(relapseTime, true)
+	w.hosts[label].instances[id].late.tolerate(promptTime, true)
 }
 
 // withLateness returns the ways of an instance, each as late, as prompt, or as both.

@@ -9,6 +9,9 @@ import (
 // confirmTime is how long a check fails before its sessions end. A shorter failure may be a restart.
 const confirmTime = 2*time.Second + 2*ChangeTime
 
+// errorTime is how long the error replies to a fast check end no session.
+const errorTime = 5 * time.Second
+
 // Lock names a key that one session holds. The session ends with its node, and with one check on it.
 type Lock struct {
 	Node string // the label
@@ -76,9 +79,31 @@ func (w *World) Unlocked(outcome Outcome, l Lock) { entry(w.locks, l).held.write
 // Held returns whether a lock may be held, and whether it may be free.
 func (w *World) Held(l Lock) []bool { return entry(w.locks, l).held.possible(current) }
 
+// RepliesWithErrors records that the failure of a fast check, which begins now, consists of error replies.
+func (w *World) RepliesWithErrors(label, id string, lasts time.Duration) {
+	safe := errorTime
+	if lasts < errorTime {
+		safe += promptTime + ChangeTime // all agents have the recovery by then
+	}
+	w.hosts[label].instances[id].keepsLocks = time.Now().Add(safe)
+}
+
+// outlivesFailure reports whether a lock stays although its check fails.
+func (w *World) outlivesFailure(l Lock) bool {
+	h := w.hosts[l.Node]
+	if h == nil || h.instances[l.On] == nil {
+		return false
+	}
+	return w.Calm() && time.Now().Before(h.instances[l.On].keepsLocks)
+}
+
 // advanceLocks lets each lock end whose check may fail, and ends it once that is sure.
 func (w *World) advanceLocks() {
 	for name, l := range w.locks {
+		if w.outlivesFailure(name) {
+			continue
+		}
+
 		ways, h := w.checkOf(name), w.hosts[name.Node]
 		if slices.ContainsFunc(ways, NodeCheck.fails) {
 			l.held.allow(false)

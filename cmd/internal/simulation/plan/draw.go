@@ -48,7 +48,7 @@ var uses = []choice{
 		s := Step{Do: "register", At: d.host(), Instance: one(d, Services...) + one(d, "-file-slow", "-agent-slow"), Fields: Fields{Address: d.address()}}
 		d.add(s, Step{Do: "restart", At: s.At, Instance: s.Instance, Time: Duration(one(d, 300*time.Millisecond, time.Second, 4*time.Second))})
 	}},
-	{2, nil, (*drawer).hang},
+	{2, nil, (*drawer).misbehave},
 	{4, nil, func(d *drawer) { d.onInstance(d.maintenance()) }},
 	{3, nil, func(d *drawer) { d.onHost(d.maintenance()) }},
 	{4, nil, func(d *drawer) {
