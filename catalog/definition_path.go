@@ -31,6 +31,23 @@ func (d *CheckDefinition) validatePath(p *Problems) {
 	}
 }
 
+// Warnings returns what is valid in a check, but probably takes it for the other form: a URL without a host does not
+// follow its service, and a path does not use TLS. The texts leave out the path, which may hold a secret.
+func (d *CheckDefinition) Warnings() Problems {
+	var p Problems
+	if u, err := url.Parse(d.HTTP); err == nil && u.Hostname() == "" && u.Port() != "" {
+		p.add("http", "a URL without a host probes loopback, and not the address that DNS hands out; "+
+			"write the host, as in %s://HOST:%s/PATH, or only the path for plain HTTP at the service's own port", u.Scheme, u.Port())
+	}
+
+	hasTLSKey := d.TLSSkipVerify || cmp.Or(d.TLSServerName, d.TLSCAFile, d.TLSCertFile) != ""
+	if d.HasOnlyPath() && hasTLSKey {
+		p.add("http", "a check with only a path speaks plain HTTP, whatever its tls_ keys say; "+
+			"for HTTPS write a whole URL, as in https://HOST:PORT/PATH")
+	}
+	return p
+}
+
 // wholeURLAdvice says what to write where a path cannot work.
 func (d *CheckDefinition) wholeURLAdvice() string {
 	return fmt.Sprintf("write a whole URL, such as %q", "http://HOST:PORT"+d.HTTP)

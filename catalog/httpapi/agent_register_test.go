@@ -33,6 +33,19 @@ func TestAgentWrites(t *testing.T) {
 		{service, `{"Name":"web","Token":"x","Whatever":{"a":1}}`, 200, "", []string{"Name:web"}},
 		{check, `{"Name":"c","script_args":["/bin/true"],"Interval":1000000000,"service_id":"web"}`, 200, "", []string{"Name:c", "Args:[/bin/true]", "Interval:1s", "ServiceID:web"}},
 
+		// A registration that is meant to have a check must have one.
+		{service, `{"Name":"web","Check":{"HTTPS":"/health"}}`, 400, "check.HTTPS: unknown key, so the service would have no check", nil},
+		{service, `{"Name":"web","Check":{"Path":"/health","Interval":"1s"}}`, 400, "check.Path", nil},
+		{service, `{"Name":"web","Checks":[{"URL":"http://x"}]}`, 400, "checks[0].URL", nil},
+		{service, `{"Name":"web","HealthCheck":{"HTTP":"/health"}}`, 400, "HealthCheck: unknown", nil},
+		{service, `{"Name":"web","health_check_url":"/health"}`, 400, "health_check_url", nil},
+		{service, `{"Name":"web","HTTP":"/health","Check":{}}`, 400, "HTTP: unknown", nil},
+		{service, `{"Name":"web","TCP":"x:1","TagRules":[{"Tag":"a","Check":{"TTL":"1s"}}]}`, 400, "TCP: unknown", nil},
+		{service, `{"Name":"web","Check":{"HTTP":"/health","Retries":3},"TTL":"1s"}`, 200, "", []string{"HTTP:/health"}},
+		{service, `{"Name":"web","Check":{"H2PING":"x:1"}}`, 200, "", []string{"Name:web"}},
+		{service, `{"Name":"web","Check":{"Script":"","Shell":"/bin/sh"},"Checks":[],"HealthCheck":{"HTTP":null}}`, 200, "", []string{"Name:web"}},
+		{service, `{"Name":"web","Checksum":"1","URL":"http://x","Weights":{"Passing":1,"HTTP":1}}`, 200, "", []string{"Name:web"}},
+
 		{service, `{"Name":"web"`, 400, "body:1:", nil},
 		{service, `[]`, 400, "body:1:1", nil},
 		{service, `{"Name":7,"Port":"x"}`, 400, "port: wants a number", nil},
@@ -108,6 +121,28 @@ func TestAgentWrites(t *testing.T) {
 				t.Errorf("%s %.100s: the agent got %q, not %q", c.path, c.body, calls, part)
 			}
 		}
+	}
+}
+
+func TestRegistrationWarnsOfItsCheck(t *testing.T) {
+	f, _ := newAgentFixture(t)
+	for _, c := range []struct{ of, body, want string }{
+		{"service", `{"Name":"web","Check":{"HTTP":"/health","TLSSkipVerify":true}}`, "speaks plain HTTP"},
+		{"check", `{"Name":"c","HTTP":"http://:9090/health","Interval":"1s"}`, "http://HOST:9090/PATH"},
+	} {
+		r := f.do("PUT", "/v1/agent/"+c.of+"/register", c.body)
+		if got := r.header.Get("X-Muster-Warning"); r.status != 200 || !strings.Contains(got, c.want) {
+			t.Errorf("%s: %d with the warning %q, want 200 with %q", c.body, r.status, got, c.want)
+		}
+	}
+}
+
+func TestCatalogRefusesACheckOfUnknownKeys(t *testing.T) {
+	f, _ := newAgentFixture(t)
+
+	r := f.do("PUT", "/v1/catalog/register", `{"Node":"n","Address":"10.0.0.1","Check":{"HTTP":"http://x"}}`)
+	if r.status != 400 || !strings.Contains(r.body, "HTTP: unknown key") {
+		t.Errorf("%d %q, want 400 with the key", r.status, r.body)
 	}
 }
 

@@ -154,6 +154,7 @@ func (b *builder) service(s *source, p located[catalog.ServiceDefinition], servi
 	for i, c := range normal.Checks {
 		at := p.at + checkPath(&def, i)
 		b.script(s, at, &c)
+		b.warnOfCheck(s, at, &c)
 		if own && !catalog.IsTagCheck(c.ID) && !clashesWithin(&def, i) { // def.Validate reports those
 			b.claim(checks, "check id", c.ID, s, at+".id")
 		}
@@ -200,6 +201,7 @@ func (b *builder) check(s *source, p located[catalog.CheckDefinition], checks cl
 	b.definition(s, p.at, decoded, def.Validate(false))
 	if decoded {
 		b.script(s, p.at, &def)
+		b.warnOfCheck(s, p.at, &def)
 	}
 	b.claim(checks, "check id", def.Normalize().ID, s, idPath(s, p.at))
 }
@@ -230,6 +232,13 @@ func (b *builder) definition(s *source, at string, decoded bool, found catalog.P
 func (b *builder) script(s *source, at string, c *catalog.CheckDefinition) {
 	if c.Kind() == catalog.KindScript {
 		b.requireScripts(s.pos.Problem(at+".args", "script checks are off; set enable_local_script_checks to true to run them"))
+	}
+}
+
+// warnOfCheck reports the warnings of the check at a path.
+func (b *builder) warnOfCheck(s *source, at string, c *catalog.CheckDefinition) {
+	for _, w := range c.Warnings() {
+		b.warn(s.pos.Problem(at+"."+w.Field, w.Message).Error())
 	}
 }
 

@@ -59,6 +59,24 @@ func TestExactRepeatsAreWarnings(t *testing.T) {
 	}
 }
 
+func TestWarningsOfChecks(t *testing.T) {
+	for _, c := range []struct{ name, check, want string }{
+		{"a path", `"http": "/health"`, ""},
+		{"a whole URL", `"http": "https://[::1]:9090/health", "tls_skip_verify": true`, ""},
+		{"no host", `"http": "http://:9090/health"`, "a.json:2:9: service.check.http: a URL without a host probes loopback"},
+		{"a path with tls_skip_verify", `"http": "/health", "tls_skip_verify": true`, "for HTTPS write a whole URL"},
+		{"or with another key of TLS", `"http": "/health", "tls_server_name": "web"`, "for HTTPS write a whole URL"},
+	} {
+		dir := write(t, file{"a.json", `{"service": {"name": "web", "port": 80, "check": {` + "\n" + c.check + "}}}"})
+		warnings, problems := Validate([]string{dir})
+
+		got := strings.Join(warnings, "\n")
+		if len(problems) > 0 || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: problems %v and warnings %q, want only the warning %q", c.name, problems, got, c.want)
+		}
+	}
+}
+
 func TestDefinitionProblems(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -24,32 +24,9 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	var body struct {
-		catalog.ServiceDefinition
-		registration.MeshFields
-		Service any // reads print the name under this key; other values are ignored, as unknown keys are
-	}
-	unsupported := unsupportedChecks{}
-	if err := r.DecodeWith(&body, unsupported.checkKey); err != nil {
+	def, err := h.decodeService(r)
+	if err != nil {
 		return endpoint.Response{}, err
-	}
-	def := body.ServiceDefinition
-	if name, isText := body.Service.(string); isText && def.Name == "" {
-		def.Name = name
-	}
-	if def.Mesh = body.MeshFields.Mesh(); def.Mesh != nil {
-		h.meshWarning.Do(func() {
-			h.Log.Warn("a service has settings for Consul's service mesh; muster stores them without effect", "service", def.Name)
-		})
-	}
-	if def.Check != nil {
-		unsupported.mark("check", def.Check)
-		if reflect.ValueOf(*def.Check).IsZero() { // "Check": {} means none
-			def.Check = nil
-		}
-	}
-	for i := range def.Checks {
-		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
 	}
 	id := cmp.Or(def.ID, def.Name)
 	if err := cmp.Or(h.authorizeRegisterService(r, def, replace), r.CheckRoom(h.Node, id)); err != nil {
@@ -63,13 +40,56 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 		def.Checks[i].Token = ""
 	}
 	mistyped := registration.NewlyMistyped(r.UnfilteredSnapshot(), h.Node, id, def.Address)
+	warning := h.warningOf(def.Normalize().Checks...)
 	if err := h.Registrations.Register(r.Author(), def, replace); err != nil {
 		return endpoint.Response{}, err
 	}
 	if mistyped {
 		registration.WarnMistyped(h.Log, id, def.Address)
 	}
-	return endpoint.Response{}, nil
+	return endpoint.Response{Header: h.announce(warning)}, nil
+}
+
+// decodeService returns the definition in the body of a request.
+func (h *handlers) decodeService(r *endpoint.Request) (catalog.ServiceDefinition, error) {
+	var body struct {
+		catalog.ServiceDefinition
+		registration.MeshFields
+		Service any // reads print the name under this key; other values are ignored, as unknown keys are
+	}
+
+	unsupported := unsupportedChecks{}
+	meantAsCheck := ""
+	checkKey := func(key decode.ForeignKey) (refusal string, known bool) {
+		if meantAsCheck == "" && meansCheck(key) {
+			meantAsCheck = key.Text
+		}
+		return unsupported.checkKey(key)
+	}
+	if err := r.DecodeWith(&body, checkKey); err != nil {
+		return catalog.ServiceDefinition{}, err
+	}
+
+	def := body.ServiceDefinition
+	if name, isText := body.Service.(string); isText && def.Name == "" {
+		def.Name = name
+	}
+	if def.Mesh = body.MeshFields.Mesh(); def.Mesh != nil {
+		h.meshWarning.Do(func() {
+			h.Log.Warn("a service has settings for Consul's service mesh; muster stores them without effect", "service", def.Name)
+		})
+	}
+
+	if def.Check != nil {
+		unsupported.mark("check", def.Check)
+		if reflect.ValueOf(*def.Check).IsZero() { // "Check": {} means none
+			def.Check = nil
+		}
+	}
+	for i := range def.Checks {
+		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
+	}
+	return def, requireCheck(def, meantAsCheck)
 }
 
 // agentRegisterCheck registers a check for the node, or for an instance of this agent.
@@ -84,7 +104,12 @@ func (h *handlers) agentRegisterCheck(r *endpoint.Request) (endpoint.Response, e
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)
-	return endpoint.Response{}, h.Registrations.RegisterCheck(r.Author(), def)
+
+	warning := h.warningOf(def.Normalize())
+	if err := h.Registrations.RegisterCheck(r.Author(), def); err != nil {
+		return endpoint.Response{}, err
+	}
+	return endpoint.Response{Header: h.announce(warning)}, nil
 }
 
 func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Response, error) {

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/httpapi/internal/registration"
+	"muster/catalog/pkg/decode"
 	"muster/catalog/state"
 )
 
@@ -74,7 +75,7 @@ type checkBody struct {
 // register writes a node, and optionally an instance and checks, directly into the catalog.
 func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	var body registerBody
-	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
+	if err := body.decode(r); err != nil {
 		return endpoint.Response{}, err
 	}
 	if res, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
@@ -106,6 +107,30 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	return res, err
 }
 
+// decode reads the body of a request. It refuses an only check that has nothing but unknown keys, because that would
+// count as none, and the instance would be in DNS for good.
+func (b *registerBody) decode(r *endpoint.Request) error {
+	unknown := ""
+	err := r.DecodeWith(b, func(key decode.ForeignKey) (refusal string, known bool) {
+		if unknown == "" && strings.HasPrefix(key.Path, "check.") && !key.Empty {
+			unknown = key.Text
+		}
+		return endpoint.RejectScopeKeys(key)
+	})
+	if err != nil {
+		return err
+	}
+
+	if unknown != "" && !b.hasCheck() && len(b.Checks) == 0 {
+		return catalog.Errorf(catalog.Invalid,
+			`%.100s: unknown key, so there would be no check; write "Name", and the probe inside "Definition"`, unknown)
+	}
+	return nil
+}
+
+// hasCheck is false for "Check": {}, which means none.
+func (b *registerBody) hasCheck() bool { return b.Check != nil && !reflect.ValueOf(*b.Check).IsZero() }
+
 // command validates the body and turns it into a command.
 func (b *registerBody) command(datacenter string) (*command.Register, error) {
 	if err := b.validNode(); err != nil {
@@ -126,7 +151,7 @@ func (b *registerBody) command(datacenter string) (*command.Register, error) {
 		c.Instance = i
 	}
 	checks := b.Checks
-	if b.Check != nil && !reflect.ValueOf(*b.Check).IsZero() { // "Check": {} means none
+	if b.hasCheck() {
 		checks = append([]checkBody{*b.Check}, checks...)
 	}
 	for i := range checks {
