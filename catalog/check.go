@@ -163,6 +163,8 @@ type CheckState struct {
 	Transitions []Transition
 	// Listener says whether the check's own agent watches the listening socket of its target.
 	Listener ListenerState
+	// Strain is known only to the check's own agent.
+	Strain Strain
 }
 
 // MaxTransitions is how many status changes are kept per check.

@@ -36,3 +36,12 @@ func (d *CheckDefinition) requireInterval(p *Problems, field, which string) {
 		p.add(field, "is missing; %s needs one, such as \"10s\"", which)
 	}
 }
+
+// Strain says how the probes of a fast check overtax its target. It is empty if they do not.
+type Strain string
+
+// The kinds of strain.
+const (
+	StrainRateLimited Strain = "rate-limited" // the target answers with 429
+	StrainSlow        Strain = "slow"         // it is busy with a probe for most of the time
+)

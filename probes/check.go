@@ -49,6 +49,7 @@ type check struct {
 	reportFailed bool              // the last report failed, and the error was logged
 	output       string            // of the last probe, with its notes
 	lateness     lateness          // fast checks only
+	rateLimited  bool              // the last probe was; fast checks only
 	socket       targetSocket      // checks of tags only
 	ttl          ttlState          // TTL checks only
 	next         atomic.Int64      // when the next probe is due, in Unix nanoseconds; 0 if unknown
@@ -121,6 +122,7 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 	}
 	if c.thresholds.fast {
 		c.lateness.probed(res, c.state.status, seen)
+		c.rateLimited = res.RateLimited
 	}
 	if c.thresholds.weighsErrors() {
 		c.noteErrors(res, by)

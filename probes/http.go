@@ -46,11 +46,19 @@ func openHTTP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 			client.Transport, client.CheckRedirect = h, checkRedirect
 		}
 		res := probeHTTP(ctx, client, def, wanted)
-		if res.Status == catalog.Critical && note != "" {
-			res.Output = truncate(res.Output, max(0, outputLimit(def)-len(note))) + note
+		switch {
+		case res.RateLimited && def.IsFast():
+			res.Output = withNote(res.Output, rateLimitNote, def)
+		case res.Status == catalog.Critical && note != "":
+			res.Output = withNote(res.Output, note, def)
 		}
 		return res
 	}, func() {}
+}
+
+// withNote appends a note, and shortens the output so that the check keeps all of the note.
+func withNote(output, note string, def *catalog.CheckDefinition) string {
+	return truncate(output, max(0, outputLimit(def)-len(note))) + note
 }
 
 // proxyNote returns a hint that checks ignore the proxy that the environment sets for this URL, or "" if there is none.
@@ -143,7 +151,8 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 		return errorResult(ctx, what+": "+resp.Status+", then the body broke off", err)
 	}
 	status, reason := wanted.evaluate(resp, body, def.HTTP2)
-	return Result{Status: status, Output: what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)}
+	output := what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)
+	return Result{Status: status, Output: output, RateLimited: resp.StatusCode == http.StatusTooManyRequests}
 }
 
 // read returns the start of a body and discards the rest. It fails only if a pattern is expected and the start is

@@ -17,6 +17,8 @@ type Result struct {
 	Output string         // for humans; may hold any bytes, and is truncated later
 	// Unanswered says that the probe failed without a reply of its target.
 	Unanswered bool
+	// RateLimited says that the target has answered with 429.
+	RateLimited bool
 }
 
 // reply returns the result as [health.Result.Reply].

@@ -201,6 +201,9 @@ type CheckStanding struct {
 	// LateCause is "slow" if a probe is overdue, and "relapse" if errors keep returning. It is empty if that is unknown, as
 	// with discard_check_output.
 	LateCause string `json:",omitempty"`
+	// Strain is set if a probe every second overtaxes the target: "rate-limited" if it answers with 429, and "slow" if
+	// it usually takes over half a second.
+	Strain string `json:",omitempty"`
 }
 
 // CheckTransition is one change of a check's status.

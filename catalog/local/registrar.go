@@ -22,6 +22,7 @@ type Prober interface {
 	RestartTTL(checkID string)
 	Update(checkID string, s catalog.Status, output string) error
 	Listener(checkID string) catalog.ListenerState
+	Strain(checkID string) catalog.Strain
 	Next(checkID string) time.Time
 }
 
@@ -215,6 +216,7 @@ func (r *Registrar) Drain(by *command.Author, serviceID, reason string) (time.Du
 func (r *Registrar) CheckState(checkID string) (catalog.CheckState, bool) {
 	s, ok := r.store.CheckState(checkID)
 	s.Listener = r.runner.Listener(checkID)
+	s.Strain = r.runner.Strain(checkID)
 	return s, ok
 }
 

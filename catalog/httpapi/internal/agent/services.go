@@ -254,7 +254,7 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener), Late: health.IsLate(c),
-		LateCause: string(health.CauseOfLate(c)),
+		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain),
 	}
 	if !next.IsZero() {
 		out.Next, out.NextIn = &next, roundDuration(next.Sub(now))

@@ -1,0 +1,42 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+)
+
+// checkProbes reports the fast checks that overtax their targets. It reports nothing if there are none.
+func checkProbes(ctx context.Context, c *agentInfo) []Finding {
+	checks, err := c.Agent.AgentStandings(ctx, "")
+	if err != nil {
+		return skip("the agent does not list the state of its checks: %v", err)
+	}
+	return evaluateProbes(checks)
+}
+
+func evaluateProbes(checks []api.CheckStanding) []Finding {
+	strained := map[catalog.Strain][]string{}
+	for _, k := range checks {
+		strain := catalog.Strain(k.Strain)
+		strained[strain] = append(strained[strain], k.CheckID)
+	}
+
+	var facts, remedies []string
+	if ids := strained[catalog.StrainRateLimited]; ids != nil {
+		facts = append(facts, "the answer is 429, which hides failures, for "+shortList(ids))
+		remedies = append(remedies, "exempt the path from the rate limit")
+	}
+	if ids := strained[catalog.StrainSlow]; ids != nil {
+		facts = append(facts, "each probe keeps a worker busy for over half a second for "+shortList(ids))
+		remedies = append(remedies, "probe a cheaper path")
+	}
+	if facts == nil {
+		return nil
+	}
+
+	remedies = append(remedies, `or set an "interval" in the check, such as "30s"`)
+	return warn(strings.Join(remedies, ", "), "a probe every second is too much: %s", strings.Join(facts, "; "))
+}

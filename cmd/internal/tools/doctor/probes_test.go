@@ -1,0 +1,25 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"muster/catalog/api"
+)
+
+func TestProbesThatOvertaxTheirTargets(t *testing.T) {
+	cheap := api.CheckStanding{CheckID: "cheap"}
+	if found := evaluateProbes([]api.CheckStanding{cheap}); found != nil {
+		t.Errorf("a cheap probe has the findings %v", found)
+	}
+
+	for strain, want := range map[string]string{
+		"rate-limited": `for web. Exempt the path from the rate limit, or set an "interval"`,
+		"slow":         `for web. Probe a cheaper path, or set an "interval"`,
+	} {
+		found := evaluateProbes([]api.CheckStanding{cheap, {CheckID: "web", Strain: strain}})
+		if len(found) != 1 || found[0].Level != Warn || !strings.Contains(found[0].String(), want) {
+			t.Errorf("%s: %v, want one warning with %q", strain, found, want)
+		}
+	}
+}
