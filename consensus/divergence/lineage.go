@@ -121,7 +121,7 @@ func (w LineageWatch) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := w.LAN.Changed() // before the read, so that no change is missed
 		snap := w.State.Snapshot()
-		others := outnumbered(w.peers(), w.Datacenter, snap.Ancestry())
+		others := outnumbered(w.peers(), w.Datacenter, snap.Ancestry(), w.voters())
 		switch {
 		case others == "":
 			if end != nil {
@@ -156,9 +156,14 @@ func (w LineageWatch) peers() []gossip.Member {
 	return slices.DeleteFunc(w.LAN.Servers(), leader.IsDev)
 }
 
+// voters counts the voters of this server's cluster, whether they run or not.
+func (w LineageWatch) voters() int {
+	return len(slices.DeleteFunc(w.Replica.Servers(), func(s consensus.Server) bool { return !s.Voter }))
+}
+
 // outnumbered names the servers with another cluster's data if they outnumber those with this lineage, and returns ""
 // otherwise. Servers that only missed a restore or a recovery do not count.
-func outnumbered(members []gossip.Member, datacenter string, own catalog.Ancestry) string {
+func outnumbered(members []gossip.Member, datacenter string, own catalog.Ancestry, voters int) string {
 	if own.Level == 0 {
 		return ""
 	}
@@ -176,6 +181,13 @@ func outnumbered(members []gossip.Member, datacenter string, own catalog.Ancestr
 			delete(groups, lineage)
 		}
 	}
+
+	// A quorum speaks for all voters. Say that one of three servers is rebuilt, and founds an empty cluster with two new
+	// ones. The two survivors have the data, and must not yield to those three.
+	if 2*ours > voters {
+		ours = max(ours, voters)
+	}
+
 	for lineage, names := range groups {
 		if len(names) > max(ours, 1) {
 			return fmt.Sprintf("%s (history %s)", strings.Join(names, ", "), lineage)

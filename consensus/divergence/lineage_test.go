@@ -52,6 +52,7 @@ func TestSameLineage(t *testing.T) {
 }
 
 func TestOutnumbered(t *testing.T) {
+	const voters = 3
 	own := catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{0xbb}}
 	own.Origins = []catalog.Origin{{Lineage: catalog.Lineage{0xaa}, Index: 9}}
 	for _, tc := range []struct{ name, servers, want string }{
@@ -60,6 +61,8 @@ func TestOutnumbered(t *testing.T) {
 		{"one stranger", "a=bb000000.1 b=cc000000.1", ""},
 		{"three servers that ran alone", "a=bb000000.1 b=cc000000.1 c=dd000000.1", ""},
 		{"we are the stranger", "a=bb000000.1 b=cc000000.1 c=cc000000.1", "b, c (history cc000000)"},
+		{"a quorum counts its lost voter", "a=bb000000.1 b=bb000000.1 c=cc.1 d=cc.1 e=cc.1", ""},
+		{"it yields to a larger cluster", "a=bb000000.1 b=bb000000.1 c=cc.1 d=cc.1 e=cc.1 f=cc.1", "c, d, e, f (history cc)"},
 		{"mixed data in one cluster", "a=bb000000.1 b=bb000000.2 c=bb000000.2", ""},
 		{"older servers do not tell", "a=bb000000.1 b= c=", ""},
 	} {
@@ -68,7 +71,7 @@ func TestOutnumbered(t *testing.T) {
 			name, lineage, _ := strings.Cut(words, "=")
 			members = append(members, gossip.Member{Name: name, Server: true, Datacenter: "dc1", Status: gossip.Alive, Tags: map[string]string{leader.TagLineage: lineage}})
 		}
-		if got := outnumbered(members, "dc1", own); got != tc.want {
+		if got := outnumbered(members, "dc1", own, voters); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
 	}
