@@ -60,6 +60,10 @@ type Config struct {
 	LeftTimeout      time.Duration // how long a member that left is kept; 0 means 24 h
 	Timing           Timing
 
+	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] then ends if it finds only this
+	// agent. It may be nil.
+	HasLeader func() bool
+
 	// Resolve looks up a host name. Nil means the system's resolver.
 	Resolve   func(ctx context.Context, host string) ([]netip.Addr, error)
 	Network   sockets.Network     // nil means the host's

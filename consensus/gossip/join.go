@@ -97,6 +97,9 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 			err = nil // a saved member or `muster join` has brought this client in
 		}
 		p.joinErr.Store(&err)
+		if errors.Is(err, ErrOnlySelf) && p.cfg.HasLeader != nil && p.cfg.HasLeader() {
+			return nil // it has its cluster, and the name may later pass to another one
+		}
 		if err == nil {
 			p.log.log(slog.LevelInfo, "joined", "answered", n, "tries", try)
 			return nil
@@ -127,49 +130,6 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 			return errNotRunning
 		}
 	}
-}
-
-// maxSeekDelay is the longest pause between two attempts of SeekServers, unless the interval is longer.
-const maxSeekDelay = 30 * time.Second
-
-// SeekServers calls Join with the current result of addrs whenever a server is missing, until ctx ends or this agent leaves.
-// The pause between two attempts grows from interval.
-//
-// The pool retries failed members only at their old addresses. A server that was rebuilt elsewhere knows nobody, so only
-// a name or a cloud query leads to it. The first server of a compose file has no retry_join of its own. If the others did
-// not look for it, it would found a second cluster with the next new servers.
-func (p *Pool) SeekServers(ctx context.Context, addrs func() []string, interval time.Duration) {
-	backoff := wait.Backoff{Min: interval, Max: max(interval, maxSeekDelay)}
-
-	for tries := 0; wait.Sleep(ctx, backoff.Delay(tries)) == nil && !p.leaving.Load(); {
-		changed := p.Changed() // before the read, so that no change is missed
-		if !p.missesServer() {
-			tries = 0
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			continue
-		}
-
-		tries++
-		switch _, err := p.Join(ctx, addrs()); {
-		case err == nil, ctx.Err() != nil:
-		case p.cfg.Server: // the failure itself is in the log already
-			p.log.log(slog.LevelDebug, "a server has failed, and no address to join answers", "try", tries, "error", err)
-		default:
-			p.log.throttled("join", slog.LevelWarn, "no server is alive, and no address to join answers", "try", tries, "error", err)
-		}
-	}
-}
-
-// missesServer reports whether this agent must look for a server. Clients are many, so they leave that to a live server.
-func (p *Pool) missesServer() bool {
-	if !p.cfg.Server {
-		return !p.seesServer()
-	}
-
-	return slices.ContainsFunc(p.Servers(), func(m Member) bool { return m.Status == Failed })
 }
 
 // seesServer reports whether a server is known to be alive.

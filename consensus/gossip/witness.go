@@ -165,11 +165,15 @@ func (p *Pool) AskWitness(ctx context.Context, witness, name string, overTCP boo
 
 // Accepts reports whether an address accepts a TCP connection within the timeout.
 func (p *Pool) Accepts(at netip.AddrPort, timeout time.Duration) bool {
+	return p.tryDial(at, timeout) == nil
+}
+
+func (p *Pool) tryDial(at netip.AddrPort, timeout time.Duration) error {
 	conn, err := p.transport.DialTimeout(at.String(), timeout)
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}
-	return err == nil
+	return err
 }
 
 // Reconnect exchanges the full state with a member that counts as failed, but is known to run. It refutes its failure

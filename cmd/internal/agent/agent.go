@@ -77,6 +77,8 @@ type Options struct {
 	// Host has the addresses that the agent follows; see [Agent.Moves]. It needs LoadConfig. If it is nil, the agent
 	// neither watches nor saves its address.
 	Host hostaddr.Host
+	// Resolve looks up the names of agents to join. Nil means the system's resolver.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
 	FormerAddr netip.Addr
 	// Cloned is why the agent before this one has left its node to another host, or nil. This agent then only reads.

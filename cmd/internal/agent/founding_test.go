@@ -104,25 +104,6 @@ func TestBootstrapWithExpectOne(t *testing.T) {
 	})
 }
 
-// The first server has no join address, and is rebuilt on another host. The join addresses of the others lead there.
-func TestServersFindRebuiltFirstServer(t *testing.T) {
-	inVirtualTime(t, func(t *virtualT) {
-		c := &testCluster{t: t, by: map[string]*testAgent{}}
-		first := c.startJoining(t, setup{name: "s1", dataDir: t.TempDir(), expect: 3})
-		c.startJoining(t, setup{name: "s2", dataDir: t.TempDir(), expect: 3}, "s1", "spare")
-		c.startJoining(t, setup{name: "s3", dataDir: t.TempDir(), expect: 3}, "s1", "spare")
-		c.awaitStable()
-		first.put("/v1/kv/a", "kept")
-		time.Sleep(time.Minute)
-
-		c.kill(first)
-		rebuilt := c.startJoining(t, setup{name: "s1", machine: "spare", dataDir: t.TempDir(), expect: 3})
-		time.Sleep(time.Minute)
-
-		rebuilt.want("GET", "/v1/kv/a?raw&stale", "", 200, "kept")
-	})
-}
-
 func TestRestartedFirstDevServerSaysHowToJoin(t *testing.T) {
 	inVirtualTime(t, func(t *virtualT) {
 		c := &testCluster{t: t, by: map[string]*testAgent{}}

@@ -140,6 +140,9 @@ type setup struct {
 	cloned    error  // see Options.Cloned
 }
 
+// noNumber is the value of setup.expect for a server with neither bootstrap nor bootstrap_expect.
+const noNumber = -1
+
 // startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
 func startAgent(t testing.TB, dataDir string, files map[string]string) *testAgent {
 	t.Helper()
@@ -192,7 +195,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 		flags["data_dir"], flags["server"], flags["bind_addr"] = s.dataDir, !s.client, addr.String()
 		if s.expect > 0 && !s.client {
 			flags["bootstrap_expect"] = s.expect
-		} else if !s.client {
+		} else if !s.client && s.expect != noNumber {
 			flags["bootstrap"] = true
 		}
 	}
@@ -213,9 +216,13 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	}
 	log := &logBuffer{}
 	a.log = log
-	a.Agent, err = New(cfg, Options{
+	opts := Options{
 		Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: network, FallbackEpoch: "test", Cloned: s.cloned,
-	})
+	}
+	if v, virtual := t.(*virtualT); virtual {
+		opts.Resolve = v.resolve
+	}
+	a.Agent, err = New(cfg, opts)
 	if err != nil {
 		return nil, err
 	}

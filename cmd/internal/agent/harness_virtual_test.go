@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"context"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +23,7 @@ type virtualT struct {
 	hosts    map[string]*virtualHost // by hostName
 	names    map[netip.Addr]string   // of the hosts
 	lastPort int
+	records  sync.Map // the []netip.Addr of each DNS name
 }
 
 // virtualHost is a machine on the network of a virtualT.
@@ -58,6 +61,21 @@ func (t *virtualT) host(name string) *virtualHost {
 		t.names[addr] = name
 	}
 	return t.hosts[name]
+}
+
+// point makes a DNS name lead to some hosts.
+func (t *virtualT) point(name string, hosts ...string) {
+	var addrs []netip.Addr
+	for _, host := range hosts {
+		addrs = append(addrs, t.host(host).addr)
+	}
+	t.records.Store(name, addrs)
+}
+
+func (t *virtualT) resolve(_ context.Context, name string) ([]netip.Addr, error) {
+	found, _ := t.records.Load(name)
+	addrs, _ := found.([]netip.Addr)
+	return addrs, nil
 }
 
 // freshPort returns a different port each time.

@@ -216,7 +216,7 @@ func (a *Agent) startGossip() error {
 			addresses := func() []string { return a.autojoin.Addresses(ctx, p.Join) }
 			if err := a.node.Join(ctx, p.pool, p.Pool, addresses, a.logs.Logger); err != nil {
 				a.fail(err)
-			} else if p.pool == a.node.LAN {
+			} else if !cfg.Server {
 				p.pool.SeekServers(ctx, addresses, p.RetryInterval)
 			}
 		})

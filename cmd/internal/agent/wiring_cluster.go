@@ -166,6 +166,8 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 		Dev: cfg.DevMode, Dir: datadir.Path(cfg.DataDir, "gossip"),
 		KeepKeys: !cfg.Gossip.DisableKeyringFile, RejoinAfterLeave: cfg.Gossip.RejoinAfterLeave,
 		Network:       a.opts.Network,
+		Resolve:       a.opts.Resolve,
+		HasLeader:     self.HasLeader,
 		NoCoordinates: cfg.Gossip.DisableCoordinates,
 		Logger:        a.logs.With("component", "gossip"), Metrics: a.metrics.Gossip.LAN,
 	}
@@ -176,6 +178,7 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 	pool := cfg.Gossip.LAN
 	if wan {
 		pool = cfg.Gossip.WAN
+		c.HasLeader = nil // the name may gain other datacenters at any time
 		c.Bind, _ = cfg.SerfWANListen()
 		if cfg.AdvertiseAddrWAN.IsValid() {
 			c.Advertise = netip.AddrPortFrom(cfg.AdvertiseAddrWAN, 0)

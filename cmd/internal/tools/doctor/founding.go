@@ -65,7 +65,8 @@ func (f foundingFacts) evaluate() []Finding {
 	case len(f.numbers) > 1:
 		return fail("use one number on all servers that have the key", none+"the servers differ in bootstrap_expect: %v", f.numbers)
 	case len(f.empty) < f.numbers[0]:
-		return fail("start the others, and check their retry_join and port 8301",
+		return fail("if this server was rebuilt, run `muster join ADDRESS` with a server of its cluster. "+
+			"Otherwise start the others, and check their retry_join and port 8301",
 			none+"bootstrap_expect is %d, and this agent knows %s (%s)", f.numbers[0], terminal.Count(len(f.empty), "server"), shortList(f.empty))
 	}
 

@@ -121,7 +121,9 @@ func (f quorumFacts) evaluateServers() []Finding {
 	state := fmt.Sprintf("%s with a vote, %s may fail, the leader is %s", terminal.Count(voters, "server"), countOrNone(tolerance), f.leader)
 	switch {
 	case len(unhealthy) > 0:
-		return fail("check them and the network between them. Replace servers that are gone for good", "%s; not healthy: %s", state, shortList(unhealthy))
+		return fail("check them and the network between them. Replace servers that are gone for good. "+
+			"On one that was rebuilt at another address, run `muster join ADDRESS`",
+			"%s; not healthy: %s", state, shortList(unhealthy))
 	case len(joining) > 0:
 		return warn("wait: a new server gets its vote after about ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))
 	case f.dev:
