@@ -135,6 +135,9 @@ func (r *Replica) HasState() bool {
 	return existing || err != nil
 }
 
+// StartedEmpty reports whether New has found no raft state: the server is new, or has lost its disk.
+func (r *Replica) StartedEmpty() bool { return r.startedEmpty }
+
 // Bootstrap makes this replica a member of a new cluster, before or after Start. The list must include this replica as
 // a voter. Call it on one server, or with the same list on several. One is enough once a majority is running, because
 // servers without state vote for the first candidate.

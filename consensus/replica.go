@@ -24,6 +24,8 @@ type Replica struct {
 	raftLog hclog.Logger // like log, but throttles repeated warnings
 	state   *state.State
 
+	startedEmpty bool // see StartedEmpty
+
 	store     *logstore.Store
 	watchdog  *logstore.Watchdog // the store's
 	stream    *raftnet.Stream
@@ -101,6 +103,12 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		GrowthBytes: cfg.LogBytes,
 		OpenBackend: cfg.OpenBackend,
 		Prepare: func(b *logstore.Backend) error {
+			existing, err := b.HasState()
+			if err != nil {
+				return err
+			}
+			r.startedEmpty = !existing
+
 			if cfg.ForgetDivergence {
 				if err := forgetDivergence(cfg, "withdraw_if_data_differs is off"); err != nil {
 					return err

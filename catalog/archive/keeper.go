@@ -26,6 +26,8 @@ type KeeperConfig struct {
 	Interval time.Duration
 	// Retain is how many snapshots are kept, at least 1.
 	Retain int
+	// StartedEmpty says that this server had no state at its start.
+	StartedEmpty bool
 	// Snapshot returns the state.
 	Snapshot func() *state.Snapshot
 	// Leading reports whether this agent is the leader, and has applied its log. Only then does it write snapshots.
@@ -62,6 +64,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	timer := time.NewTimer(k.untilDue())
 	defer timer.Stop()
 
+	started := time.Now()
 	followed := false
 	for {
 		select {
@@ -79,6 +82,10 @@ func (k *Keeper) Run(ctx context.Context) {
 		if followed { // the former leader may write to the same directory
 			followed = false
 			timer.Reset(k.untilDue())
+			continue
+		}
+		if rest := k.cfg.Interval - time.Since(started); rest > 0 && k.mayAwaitRestore() {
+			timer.Reset(rest)
 			continue
 		}
 
@@ -99,20 +106,48 @@ const retryAfter = 5 * time.Minute
 // leaderPoll is how often an agent with a due snapshot checks whether it leads.
 const leaderPoll = time.Second
 
+// mayAwaitRestore reports whether this server may have lost its data. It then writes no snapshot in its first interval.
+//
+// The operator of a lost cluster starts an empty server, perhaps restarts it, and restores the newest file. That file
+// must not be a snapshot of the empty server.
+func (k *Keeper) mayAwaitRestore() bool {
+	if k.cfg.StartedEmpty {
+		return true
+	}
+
+	last := k.lastWritten()
+	if last == nil {
+		return false
+	}
+
+	path := filepath.Join(k.cfg.Dir, last.name())
+	m, err := metaOf(path)
+	return err == nil && extentOf(k.cfg.Snapshot()).losesDataOf(m, path) // a damaged file cannot be restored
+}
+
 // untilDue returns the time until the newest snapshot is an interval old, or 0 if there is none.
 func (k *Keeper) untilDue() time.Duration {
+	last := k.lastWritten()
+	if last == nil {
+		return 0
+	}
+	return max(k.cfg.Interval-time.Since(last.at), 0)
+}
+
+// lastWritten returns the snapshot with the latest date, or nil.
+func (k *Keeper) lastWritten() *periodicFile {
 	files, err := listPeriodic(k.cfg.Dir, 0)
 	if err != nil { // the attempt hits the same error and logs it
-		return 0
+		return nil
 	}
 
 	// A date in the future must not delay snapshots at each restart.
 	for _, f := range slices.Backward(files) {
-		if age := time.Since(f.at); age >= 0 {
-			return max(k.cfg.Interval-age, 0)
+		if time.Since(f.at) >= 0 {
+			return &f
 		}
 	}
-	return 0
+	return nil
 }
 
 // runOnce writes a snapshot if one is needed, and then deletes the surplus.

@@ -323,7 +323,7 @@ func (s *serverRole) buildSnapshots(cfg *config.Config, snapshots *apibackend.Sn
 	s.keeper, err = archive.NewKeeper(archive.KeeperConfig{
 		Dir: cfg.SnapshotAgent.Directory, Interval: cfg.SnapshotAgent.Interval, Retain: cfg.SnapshotAgent.Retain,
 		Snapshot: s.node.Snapshot, Leading: s.replica.IsLeader, About: snapshots.About, Failed: s.metrics.Cluster.BackupFailed,
-		Logger: s.logs.With("component", "snapshots"),
+		StartedEmpty: s.replica.StartedEmpty(), Logger: s.logs.With("component", "snapshots"),
 	})
 	return err
 }

@@ -266,7 +266,8 @@ func (f snapshotFacts) evaluate(now time.Time) []Finding {
 	case f.remote:
 		return skip("they are on another machine, in %s", f.dir)
 	case f.newest.IsZero():
-		return warn("look for `periodic snapshot failed` in the agent's log", "there is none in %s yet", f.dir)
+		return warn("a new server makes its first after one interval. After that, look for `periodic snapshot failed` in the agent's log",
+			"there is none in %s yet", f.dir)
 	}
 	age := now.Sub(f.newest).Round(time.Second)
 	switch {
