@@ -187,7 +187,7 @@ func (s *commandSet) restore(c *cli.Context) error {
 	}
 	defer f.Close()
 	p := s.Progress("Verifying", f.size)
-	_, err = f.verify(ctx, p) // the server verifies too, but only after the upload
+	m, err := f.verify(ctx, p) // the server verifies too, but only after the upload
 	p.End()
 	if err != nil {
 		return err
@@ -202,5 +202,6 @@ func (s *commandSet) restore(c *cli.Context) error {
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.Printable(strings.TrimSpace(line)))
 	}
 	fmt.Fprintln(s.Stdout, "Restored snapshot")
+	fmt.Fprintf(s.Stderr, "It has %s and %s\n", terminal.Count(m.Counts.Keys, "key"), terminal.Count(m.Counts.Instances, "service"))
 	return nil
 }

@@ -117,7 +117,8 @@ func TestSnapshotRestore(t *testing.T) {
 	}
 	asks := "PUT /v1/snapshot <- " + good
 	for _, e := range []consoletest.Example{
-		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "200 "}, Requests: asks, Stdout: "Restored snapshot\n"},
+		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "200 "}, Requests: asks, Stdout: "Restored snapshot\n",
+			Stderr: "It has 1 key and 2 services\n"},
 		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "200 it is of another datacenter"}, Requests: asks, Stdout: "Restored snapshot\n",
 			Stderr: "Warning: it is of another datacenter\n"},
 		{Args: "snapshot restore good", Responses: map[string]string{"PUT /v1/snapshot": "503 no leader"}, Requests: asks, Code: 1, Stderr: "Error: the agent answered 503: no leader\n"},
