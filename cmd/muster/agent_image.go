@@ -23,6 +23,7 @@ const (
 func devInsteadOf(file string, from config.LoadOptions) (config.LoadOptions, string) {
 	dev := from
 	dev.Dev = true
+	dev.DevByDefault = true
 	dev.Paths = slices.DeleteFunc(slices.Clone(from.Paths), func(path string) bool { return path == file })
 
 	if why := dev.WhyNotDev(); why != "" {

@@ -40,10 +40,13 @@ type Config struct {
 	Locality   catalog.Locality  `key:"locality.*"`             // region and zone of the node; may be zero
 	Datacenter string            `key:"datacenter" reload:"no"` // a lower-case DNS label
 
-	DataDir   string `key:"data_dir" reload:"no"` // empty only in DevMode
-	DevMode   bool   // a server that keeps everything in memory
-	Server    bool   `key:"server" reload:"no"`    // a raft member, as opposed to a client agent
-	Bootstrap bool   `key:"bootstrap" reload:"no"` // create a single-server cluster if the data directory holds none
+	DataDir string `key:"data_dir" reload:"no"` // empty only in DevMode
+	DevMode bool   // a server that keeps everything in memory
+
+	DevByDefault bool // see [LoadOptions]
+
+	Server    bool `key:"server" reload:"no"`    // a raft member, as opposed to a client agent
+	Bootstrap bool `key:"bootstrap" reload:"no"` // create a single-server cluster if the data directory holds none
 	// AdoptConsul is the data directory of a stopped Consul agent. The first start with it takes over that agent's
 	// registrations and tokens.
 	AdoptConsul string `key:"adopt_consul" reload:"no"`

@@ -39,6 +39,9 @@ type LoadOptions struct {
 	// Addr. Only the node's name, its datacenter, role and data directory are complete in its argument. It may be nil.
 	Published func(*Config) netip.Addr
 
+	// DevByDefault says that the image has chosen Dev, for a container without a command.
+	DevByDefault bool
+
 	// Enrolling is set by init and enroll, which give the agent a gossip key and certificates afterwards.
 	Enrolling bool
 	// Servers are the addresses in an invitation.
@@ -192,6 +195,7 @@ func builderOf(o LoadOptions, files *Files) *builder {
 	b := &builder{cfg: DefaultConfig(), pending: map[string]pendingText{}}
 	if o.Dev {
 		b.cfg = DevConfig()
+		b.cfg.DevByDefault = o.DevByDefault
 	}
 	keys := keysOf(&b.cfg)
 	b.extra = keys.Others

@@ -146,6 +146,11 @@ func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
 		return err
 	}
 
+	if !wan && a.Node.Config().DevByDefault {
+		return catalog.Errorf(catalog.Conflict, "this container has no command, so it runs a -dev server, "+
+			"whose writes and services would never reach %s. For a client, give it the command `agent -client 0.0.0.0`", address)
+	}
+
 	pool, err := a.pool(wan)
 	if err != nil {
 		return err
