@@ -178,11 +178,7 @@ func (p *Pool) isOwnAddr(a netip.AddrPort) bool {
 	if a.Port() != p.bound.Port() || !p.bound.Addr().IsUnspecified() {
 		return false
 	}
-	host, err := net.InterfaceAddrs()
-	return err == nil && slices.ContainsFunc(host, func(n net.Addr) bool {
-		own, err := netip.ParsePrefix(n.String())
-		return err == nil && own.Addr().Unmap() == a.Addr().WithZone("")
-	})
+	return isHostAddr(a.Addr())
 }
 
 // resolve returns the distinct addresses for addrs, and an error for each entry that has none.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -121,4 +122,42 @@ func TestRestartedFirstDevServerSaysHowToJoin(t *testing.T) {
 		c.kill(alone)
 		c.startJoining(t, setup{name: "s1"}, second.name).shows("/v1/kv/a?raw&stale", 200, "kept")
 	})
+}
+
+func TestDevServerWithASharedJoinList(t *testing.T) {
+	for _, tc := range []struct {
+		name, join string
+		bound      bool // it has -bind, and otherwise listens on 127.0.0.1
+		leads      bool
+	}{
+		{name: "the name of its host", join: "own", leads: true},
+		{name: "the same with -bind", join: "own", bound: true, leads: true},
+		{name: "localhost in both families", join: "localhost", leads: true},
+		{name: "also hosts that cannot reach it", join: "own 10.9.0.99 unknown", leads: true},
+		{name: "also a host that can", join: "own 10.9.0.99", bound: true},
+		{name: "also a name that may come", join: "own unknown", bound: true},
+		{name: "also another port", join: "own localhost:8311"},
+		{name: "also another address on loopback", join: "127.0.0.1 127.0.0.2"},
+		{name: "only another host", join: "192.0.2.99"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *virtualT) {
+				t.records.Store("own", []netip.Addr{netip.MustParseAddr("127.0.1.1")})
+				t.records.Store("localhost", []netip.Addr{netip.IPv6Loopback(), loopback})
+
+				a := setup{join: strings.Fields(tc.join), tweak: func(cfg *config.Config) {
+					cfg.Ports.SerfLAN = 8301
+					if !tc.bound {
+						cfg.BindAddr = loopback
+						cfg.AdvertiseAddr = loopback
+					}
+				}}.start(t)
+				time.Sleep(10 * time.Second)
+
+				if leads := a.node.IsLeader(); leads != tc.leads {
+					t.Errorf("it leads: %t, want %t", leads, tc.leads)
+				}
+			})
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
@@ -30,11 +31,14 @@ func (n *Node) Join(ctx context.Context, pool *gossip.Pool, settings config.Pool
 	return err
 }
 
-// JoinAll tries each entry of retry_join until it answers, or is this agent itself. expand returns the addresses of
-// entries. JoinAll returns false if ctx ends first, or if a leader has added this server.
-func (n *Node) JoinAll(ctx context.Context, expand func(context.Context, []string) []string, log *slog.Logger) bool {
+// Expander returns the addresses of entries of retry_join.
+type Expander func(ctx context.Context, entries []string) []string
+
+// JoinAll tries each awaited entry of retry_join until it answers, or is this agent itself.
+// It returns false if ctx ends first, or if a leader has added this server.
+func (n *Node) JoinAll(ctx context.Context, expand Expander, log *slog.Logger) bool {
 	settings := n.Config().Gossip.LAN
-	silent := slices.Clone(settings.Join)
+	silent := n.awaitedAmong(ctx, settings.Join, expand, log)
 
 	for try := 1; !n.IsServed(); try++ {
 		silent = slices.DeleteFunc(silent, func(entry string) bool {
@@ -59,6 +63,40 @@ func (n *Node) JoinAll(ctx context.Context, expand func(context.Context, []strin
 	}
 
 	return false
+}
+
+// singleTryTimeout is how long a -dev server tries the addresses for which it does not wait.
+const singleTryTimeout = time.Second
+
+// awaitedAmong returns the entries for which a -dev server waits, and tries the others once.
+//
+// A list that names this host is shared by all servers, so each of them may lead. But -dev listens on loopback unless it
+// has -bind. It would wait for ever for its own host's address, and for hosts that cannot reach it.
+func (n *Node) awaitedAmong(ctx context.Context, entries []string, expand Expander, log *slog.Logger) (awaited []string) {
+	if !n.LAN.NamesOwnHost(ctx, expand(ctx, entries)) {
+		return slices.Clone(entries)
+	}
+
+	var others []string
+	for _, entry := range entries {
+		addrs := expand(ctx, []string{entry})
+		if n.LAN.MayHavePeerAt(ctx, addrs) {
+			awaited = append(awaited, entry)
+		} else {
+			others = append(others, addrs...)
+		}
+	}
+	if len(others) == 0 {
+		return awaited
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, singleTryTimeout)
+	defer cancel()
+	if _, err := n.LAN.Join(ctx, others); err != nil && !errors.Is(err, gossip.ErrOnlySelf) {
+		log.Warn("this -dev server does not wait for some join addresses", "addresses", others, "error", err,
+			"remedy", "on different hosts, -dev servers need -bind to form one cluster")
+	}
+	return awaited
 }
 
 // hasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
