@@ -85,6 +85,17 @@ func (o outline) isServiceFile() bool {
 	return len(o.top) > 0
 }
 
+// keyText returns a file without its values and its meta. It has a line such as "acl{enabled=;" for each key.
+func (o outline) keyText() []byte {
+	var lines []byte
+	for _, key := range o.keys {
+		if names := strings.Split(key, "."); !slices.Contains(names, "meta") {
+			lines = append(lines, strings.Join(names, "{")+"=;\n"...)
+		}
+	}
+	return lines
+}
+
 // The functions below look at text that may not parse. They only guess; see [start.isServiceFile].
 
 // foldText returns a text in the form in which keys are compared, with all quotes as in JSON. NUL is from UTF-16.

@@ -246,12 +246,21 @@ func (s *start) wrongSettings() string {
 // from another file or from the flags.
 func (s *start) isServiceFile(f configFile) bool {
 	was, hadDefinitions := s.definitions.of(f)
-	mayHaveFlag := !s.sameFlags && showsNewSetting(f.text, []byte(was.Text))
-	if showsGuard(f.text) || s.showsLostSetting(f) || mayHaveFlag {
+	o := outlineOf(f.path, f.text)
+
+	// In text that does not parse, any word may be a key.
+	keys := f.text
+	formerKeys := []byte(was.Text)
+	if o.parses {
+		keys = o.keyText()
+		formerKeys = outlineOf(f.path, formerKeys).keyText()
+	}
+
+	mayHaveFlag := !s.sameFlags && showsNewSetting(keys, formerKeys)
+	if showsGuard(keys) || s.showsLostSetting(keys) || mayHaveFlag {
 		return false
 	}
 
-	o := outlineOf(f.path, f.text)
 	if f.err == nil && o.parses {
 		return o.isServiceFile()
 	}
@@ -266,8 +275,8 @@ func (s *start) isServiceFile(f configFile) bool {
 }
 
 // showsLostSetting reports whether a wrong file shows a key that a file of settings no longer has.
-func (s *start) showsLostSetting(wrong configFile) bool {
-	text := foldText(wrong.text)
+func (s *start) showsLostSetting(wrong []byte) bool {
+	text := foldText(wrong)
 	for path, was := range s.settings {
 		now := s.now[path]
 		hasCopy := filepath.Base(path) == EnrolmentFile && !now.isEnrolment() && isEnrolled(s.dataDir)

@@ -230,6 +230,16 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"they hide in YAML", nil, texts{"x.json": "service:\n  name: x\nacl:\n  enabled: true"}, failsOnce},
 		{"they hide in a key with a dot", nil, texts{"x.hcl": "service { name = \"x\" }\nacl.enabled = true"}, failsOnce},
 		{"client_addr hides", nil, texts{"x.hcl": "service { name = \"x\"\nclient_addr = \"127.0.0.1\""}, failsOnce},
+		{"a value only looks like them", nil, texts{"x.json": `{"service": {"prot": 1, "meta": {"url": "db;encrypt=true"}}}`}, asBefore},
+		{"so does a key of meta", nil, texts{"x.hcl": `services = [{ prot = 1, Meta = { encrypt = "yes" } }]`}, asBefore},
+		{"and tls in a check", nil, texts{"x.json": `{"service": {"name": "x", "check": {"tls": true}}}`}, asBefore},
+		{
+			"a value names a deleted setting", texts{"a.json": `{"log_level": "warn"}`},
+			texts{"a.json": removed, "x.json": `{"service": {"prot": 1, "tags": ["log_level=warn"]}}`}, asBefore,
+		},
+		{"a key hides deep in a file that parses", nil, texts{"x.json": `{"services": [{"check": {"encrypt": "x"}}]}`}, failsOnce},
+		{"a section hides there", nil, texts{"x.hcl": `service { tls { defaults { ca_file = "x" } } }`}, failsOnce},
+		{"a lost brace makes meta of them", nil, texts{"x.json": `{"service": {"meta": {"a": "b", "encrypt": "x"}`}, failsOnce},
 		{"tags only look like them", nil, texts{"x.json": `{"service": {"name": "x", "tags": ["acl", "router.tls=true"]}`}, asBefore},
 		{
 			"settings in use move there", texts{"acl.json": `{"acl": {"enabled": true}}`},
@@ -300,6 +310,8 @@ func TestFallbackNeedsUnchangedFlags(t *testing.T) {
 		{"a new path", &LoadOptions{}, LoadOptions{Paths: []string{"/more"}}, "{", stops},
 		{"-hcl moves into a wrong service file", &hcl, LoadOptions{}, `{"service": {"name": "x"} "ports": {"http": -1}}`, stops},
 		{"a wrong service file needs no fallback", &hcl, LoadOptions{}, `{"service": {"name": "x"}`, "api:1"},
+		{"-hcl moves into a service", &hcl, LoadOptions{}, `{"service": {"name": "x", "ports": {"http": -1}}}`, stops},
+		{"meta holds no flag", &hcl, LoadOptions{}, `{"service": {"prot": 1, "meta": {"domain": "server=a"}}}`, "api:1"},
 		{"the packaged unit after 0.3.0", nil, packagedFlags(), "{", fallsBack},
 		{"other flags after 0.3.0", nil, hcl, "{", stops},
 	} {
