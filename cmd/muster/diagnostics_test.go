@@ -335,6 +335,36 @@ func TestMonitorReportsEndOfLog(t *testing.T) {
 	}
 }
 
+func TestAMissingDiscoverProgramIsAWarning(t *testing.T) {
+	for _, tc := range []struct {
+		name, settings   string
+		installed, warns bool
+	}{
+		{name: "it is missing", settings: `{"retry_join": ["provider=aws"]}`, warns: true},
+		{name: "for the WAN", settings: `{"server": true, "retry_join_wan": ["provider=aws"]}`, warns: true},
+		{name: "it is installed", settings: `{"retry_join": ["provider=aws"]}`, installed: true},
+		{name: "nothing needs it", settings: `{"retry_join": ["127.0.0.1"]}`},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			programs := t.TempDir()
+			t.Setenv("PATH", programs)
+			if tc.installed {
+				if err := os.WriteFile(filepath.Join(programs, "muster-discover"), nil, 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			dir := consoletest.WriteFiles(t, map[string]string{"a.json": tc.settings})
+			for _, args := range [][]string{{"validate", dir}, {"agent", "-check", "-dev", "-config-dir", dir}} {
+				_, stderr, code := consoletest.Run(t, program, "", nil, args...)
+				if code != 0 || strings.Contains(stderr, "muster-discover") != tc.warns {
+					t.Errorf("%s ends with %d and says %q, want a warning: %t", args[0], code, stderr, tc.warns)
+				}
+			}
+		})
+	}
+}
+
 func TestValidate(t *testing.T) {
 	dir := consoletest.WriteFiles(t, map[string]string{
 		"good.json":  `{"datacenter": "dc1", /* why not */ "service": {"name": "web", "port": 80},}`,

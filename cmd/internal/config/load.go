@@ -162,7 +162,7 @@ func Validate(paths []string) (warnings []string, problems decode.Problems) {
 	b.portClashes()
 	b.checkAccess(paths)
 	b.checkServiceIDs(paths)
-	return b.warnings, b.sorted()
+	return append(b.warnings, b.cfg.DiscoverWarnings()...), b.sorted()
 }
 
 // builder resolves and validates the decoded settings.

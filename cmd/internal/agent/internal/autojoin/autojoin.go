@@ -5,13 +5,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -21,9 +16,6 @@ import (
 )
 
 const (
-	// helperName is the program that queries cloud providers. It is cmd/discover of hashicorp/go-discover, which is
-	// larger than the agent; see contrib/package/build.sh.
-	helperName = "muster-discover"
 	// cacheTime limits the query rate, because cloud APIs are rate-limited.
 	cacheTime = 30 * time.Second
 	// queryTimeout limits one run of the helper.
@@ -89,7 +81,7 @@ func (r *Resolver) lookup(ctx context.Context, query string) []string {
 
 // runHelper runs a query with the helper, which is next to this executable or in PATH.
 func runHelper(ctx context.Context, query string) ([]string, error) {
-	program, err := findHelper()
+	program, err := config.FindDiscover()
 	if err != nil {
 		return nil, err
 	}
@@ -100,27 +92,12 @@ func runHelper(ctx context.Context, query string) ([]string, error) {
 	end, err := child.Run(ctx, child.Command{Args: []string{program, "addrs", query}, Stdout: &out, Stderr: stderr})
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w", helperName, err)
+		return nil, fmt.Errorf("%s: %w", config.DiscoverProgram, err)
 	case !end.Success():
 		lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
-		return nil, fmt.Errorf("%s: %s", helperName, cmp.Or(lines[len(lines)-1], end.String()))
+		return nil, fmt.Errorf("%s: %s", config.DiscoverProgram, cmp.Or(lines[len(lines)-1], end.String()))
 	}
 	return strings.Fields(out.buf.String()), nil
-}
-
-func findHelper() (string, error) {
-	if self, err := os.Executable(); err == nil {
-		beside := filepath.Join(filepath.Dir(self), helperName)
-		if _, err := os.Stat(beside); !errors.Is(err, fs.ErrNotExist) {
-			return beside, err
-		}
-	}
-	program, err := exec.LookPath(helperName)
-	if err != nil {
-		return "", fmt.Errorf("%s, which queries cloud providers, is neither beside muster nor in PATH: "+
-			"install the deb or the rpm of a release, or build one with `contrib/package/build.sh -discover`", helperName)
-	}
-	return program, nil
 }
 
 // limitedBuffer keeps the first maxOutput bytes. It does not embed the buffer, whose ReadFrom would bypass the limit.

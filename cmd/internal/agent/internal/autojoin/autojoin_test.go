@@ -47,7 +47,7 @@ func TestRunHelper(t *testing.T) {
 		t.Errorf("without the program: %v", err)
 	}
 	script := "#!/bin/sh\nif [ \"$2\" = provider=bad ]; then echo one >&2; echo 'no region' >&2; exit 1; fi\necho \"10.0.0.1 $1 $2\"\n"
-	if err := os.WriteFile(filepath.Join(dir, helperName), []byte(script), 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "muster-discover"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := runHelper(t.Context(), "provider=aws a=b"); err != nil || !slices.Equal(got, []string{"10.0.0.1", "addrs", "provider=aws", "a=b"}) {
