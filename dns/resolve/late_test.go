@@ -62,6 +62,29 @@ func TestLateInstances(t *testing.T) {
 	}
 }
 
+func TestLateInstancesOfAnotherDatacenter(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		localAge, remoteAge time.Duration
+		want                int
+	}{
+		{"it stays in a stale copy of that datacenter", 0, time.Minute, 2},
+		{"it yields if only the local copy is stale", time.Minute, 0, 1},
+	} {
+		remote := withLateInstance(t, "10.1.0.2")
+		remote.Age = c.remoteAge
+
+		view := withLateInstance(t, "10.1.0.3")
+		view.Age = c.localAge
+		view.Remote = dnstest.Remote(func(dc string) (resolve.View, bool) { return remote, dc == "us" }, "us")
+
+		q := resolve.Question{Name: "web.service.us.consul.", Type: mdns.TypeA}
+		if a := resolver(t, nil).Resolve(q, view, rand.New(rand.NewPCG(1, 1))); len(a.Answer) != c.want {
+			t.Errorf("%s: %v, want %d records", c.name, a.Answer, c.want)
+		}
+	}
+}
+
 func TestAnOlderAgentsAnswerWithALateInstanceIsSigned(t *testing.T) {
 	late, err := mdns.NewRR("web.service.consul. 0 A 10.1.0.1")
 	if err != nil {

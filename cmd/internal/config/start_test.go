@@ -207,6 +207,11 @@ func TestStartWithWrongFiles(t *testing.T) {
 			"a check moves from settings into a wrong file", texts{"db.json": db, "s.json": `{"ui": true, ` + dbCheck[1:]},
 			texts{"s.json": `{"ui": true}`, "sql.json": dbCheck[:60]}, "[sql] " + asBefore + " db:5",
 		},
+		{
+			"a local script check stays beside a wrong file",
+			texts{"s.json": scripts, "db.json": `{"service": {"name": "db", "check": {"id": "sh", "args": ["true"], "interval": "1m"}}}`},
+			texts{"api.json": api[:30]}, "[sh] " + asBefore + " db:0",
+		},
 		{"an emptied file", nil, texts{"api.json": ""}, asBefore},
 		{"an emptied file of checks", texts{"db.json": db, "sql.json": dbCheck}, texts{"sql.json": "\n"}, "[sql] " + asBefore + " db:5"},
 
