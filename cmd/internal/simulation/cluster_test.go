@@ -36,6 +36,7 @@ type cluster struct {
 	hosts      []*host
 	ca         *certs.Authority
 	recursor   *memnet.Host
+	joinName   joinName
 	kubernetes *kubernetes // nil: there is none
 	// background has the watchers, greedy programs, and agents that were killed and are being closed.
 	background sync.WaitGroup
@@ -203,6 +204,7 @@ var actions = map[string]map[string]action{
 		"api-server":     (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
 		"challenge":      (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
 		"lose-servers":   (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
+		"second-cluster": (*cluster).secondCluster,  // it has the join name, while At is cut off for Time
 		"wipe":           (*cluster).wipe,           // At loses its data
 		"outlast":        (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},

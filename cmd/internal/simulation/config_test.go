@@ -107,6 +107,10 @@ func (c *cluster) configureByHand(h *host, cfg object) {
 			join = append(join, addressOf("s", n+1).String())
 		}
 	}
+	if c.JoinByName && h.Datacenter == model.Home {
+		c.joinName.Store(new(join))
+		join = []string{"servers.example"}
+	}
 	switch {
 	case h.Datacenter != model.Home:
 		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join

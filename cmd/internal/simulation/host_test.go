@@ -159,7 +159,7 @@ func (c *cluster) startProcess(h *host) {
 	h.process, h.gone, h.disk = h.machine.Start(), new(atomic.Bool), &faultyDisk{dir: filepath.Join(h.dataDir(), "raft"), tally: c.tally, dc: h.Datacenter}
 	h.agent, err = agent.New(cfg, agent.Options{
 		Version: "0.0.0-test", LogOutput: agentLog{c.log, h.Label, h.gone}, LoadConfig: options.Load, Network: h.process, OpenRaftBackend: h.disk.open,
-		Host: &h.links, FallbackEpoch: "test",
+		Host: &h.links, Resolve: c.joinName.resolve, FallbackEpoch: "test",
 	})
 	if err == nil {
 		err = h.agent.Start()

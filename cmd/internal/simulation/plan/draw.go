@@ -184,6 +184,9 @@ func Draw(seed uint64) Plan {
 			d.some(d.IntN(4), someUses)
 		}
 		d.add(Step{Do: "heal"})
+		if d.JoinByName {
+			d.secondCluster(round)
+		}
 		d.some(1, operations)
 		d.add(Step{Do: "heal"})
 		d.churn()
@@ -206,6 +209,7 @@ func (d *drawer) configure(seed uint64) {
 		d.Enrolled, d.ACL, d.GossipKey, d.TLS, d.Open = true, true, true, false, false
 	} else {
 		d.Unnumbered = d.IntN(d.Servers)
+		d.JoinByName = seed%4 == 3
 	}
 	for n := range d.Servers {
 		d.hosts = append(d.hosts, fmt.Sprint("s", n+1))

@@ -23,6 +23,8 @@ type Setup struct {
 	Clients int
 	// Unnumbered is how many of the first servers have no bootstrap_expect. Servers that are added later then lack it too.
 	Unnumbered int `json:",omitempty"`
+	// JoinByName means that retry_join has one DNS name for all servers. It excludes Enrolled.
+	JoinByName bool `json:",omitempty"`
 	// Enrolled means that init and enroll set the hosts up. It needs ACL and GossipKey, and excludes Open and TLS.
 	Enrolled  bool `json:",omitempty"`
 	Remote    bool `json:",omitempty"` // there is a second datacenter

@@ -44,6 +44,16 @@ func (d *drawer) moveServer() {
 	d.add(Step{Do: "move", At: d.server()}, Step{Do: "bounce", At: "c1", Value: "kill"})
 }
 
+// secondCluster gives the join name to another cluster. The first round loses a server meanwhile, if it has one to spare.
+func (d *drawer) secondCluster(round int) {
+	s := Step{Do: "second-cluster", At: "c1", Time: Duration(20 * time.Second)}
+	if round == 0 && d.Servers >= 3 {
+		s.At = one(d, "leader", "follower")
+	}
+
+	d.add(s, Step{Do: "heal"})
+}
+
 // loseServers takes the servers away from the clients. Before that, a service mostly fails in dc1, or dc2 is lost.
 func (d *drawer) loseServers() {
 	s := Step{Do: "lose-servers", Value: one(d, "drop", "drop", "kill", "power-cut"), Time: Duration(12 * time.Second)}

@@ -1,0 +1,79 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
+)
+
+// joinName holds the addresses of the DNS name in retry_join.
+type joinName struct{ atomic.Pointer[[]string] }
+
+func (n *joinName) resolve(context.Context, string) (addrs []netip.Addr, _ error) {
+	for _, text := range *n.Load() {
+		addrs = append(addrs, netip.MustParseAddr(text))
+	}
+	return addrs, nil
+}
+
+// firstJoinTime is enough for each agent to end the join of its start.
+const firstJoinTime = 15 * time.Second
+
+// secondCluster gives the join name to a new cluster, and cuts a host off for a while. No agent restarts, and the clients
+// keep a server, so the clusters must stay apart.
+func (c *cluster) secondCluster(s plan.Step) bool {
+	h := c.answering(s.At)
+	if h == nil || !c.JoinByName || !c.audited || (h.Server && len(c.named("servers")) == 1) {
+		return false
+	}
+	c.observe(firstJoinTime)
+
+	other := c.startStranger()
+	defer other.machine.PowerOff()
+	defer c.reap(other)
+
+	former := c.joinName.Swap(&[]string{other.Address})
+	defer c.joinName.Store(former)
+
+	c.drops = append(c.drops, dropRule{from: []netip.Addr{h.addr}, to: []netip.Addr{other.addr}})
+	c.partition(plan.Step{At: h.Label})
+	c.observe(time.Duration(s.Time))
+	c.repairNetwork(s)
+	c.observe(time.Duration(s.Time))
+
+	members, err := decode[[]struct{ Name string }](other.insist("GET", "/v1/agent/members", ""))
+	must(err)
+	if len(members) != 1 {
+		broken("two clusters stay two", "the second one has the members %v", members)
+	}
+	return true
+}
+
+// startStranger starts the only server of another cluster, with the same datacenter and gossip key. The model does not
+// know it.
+func (c *cluster) startStranger() *host {
+	n := c.unique()
+	h := &host{tally: c.tally, addr: netip.AddrFrom4([4]byte{10, 1, byte(n >> 8), byte(n)})}
+	h.Host = model.Host{Label: fmt.Sprint("x", n), Datacenter: model.Home, Address: h.addr.String(), Server: true}
+	h.machine = c.net.AddHost(h.addr)
+	h.dir = filepath.Join(c.dir, h.Label)
+	h.transport = &http.Transport{DialContext: h.dial}
+
+	cfg := object{"node_name": h.Label, "server": true, "bootstrap_expect": 1, "bind_addr": h.Address}
+	if c.GossipKey {
+		cfg["encrypt"] = c.gossipKey
+	}
+	must(os.MkdirAll(h.configDir(), 0o700))
+	must(os.WriteFile(filepath.Join(h.configDir(), "host.json"), []byte(jsonOf(cfg)), 0o600))
+
+	c.launch(h)
+	return h
+}
