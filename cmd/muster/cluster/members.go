@@ -151,7 +151,14 @@ func (s *commandSet) join(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	joined, failure := 0, "no node joined: check that a member runs there, on its gossip port, with the same key"
+
+	refusal := "no node joined"
+	if c.Bool("wan") {
+		refusal = "the datacenters do not work together yet"
+	}
+
+	joined := 0
+	failure := "no node joined: check that a member runs there, on its gossip port, with the same key"
 	for _, address := range c.Args().Slice() {
 		err := agent.Join(c.Context, address, c.Bool("wan"))
 		if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable {
@@ -160,7 +167,7 @@ func (s *commandSet) join(c *cli.Context) error {
 		if err != nil {
 			fmt.Fprintf(s.Stderr, "Error joining address '%s': %v\n", address, err)
 			if e, answered := errors.AsType[*client.Error](err); answered && e.Status == http.StatusConflict {
-				failure = "the datacenters do not work together yet"
+				failure = refusal
 			}
 			continue
 		}
