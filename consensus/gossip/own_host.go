@@ -27,13 +27,20 @@ func (p *Pool) MayHavePeerAt(ctx context.Context, addrs []string) bool {
 	}
 
 	return slices.ContainsFunc(targets, func(at netip.AddrPort) bool {
-		// Agents may share a host and a port, as on 127.0.0.1 and 127.0.0.2. But ::1 is only the other half of "localhost".
-		isAlias := at.Addr() == hostNameAddr || at.Addr().Is4() != own.Is4()
-		if p.isOwnAddr(at) || (isAlias && p.isOwnPort(at)) {
+		if p.isOwnAddr(at) || p.isAlias(at) {
 			return false
 		}
-		return at.Addr().IsLoopback() == own.IsLoopback()
+		return at.Addr().IsLoopback() || !own.IsLoopback()
 	})
+}
+
+// isAlias reports whether an address means this agent, which may not listen there. An example is the ::1 of "localhost".
+// Agents that share a host and a port have addresses of one kind, such as 127.0.0.1 and 127.0.0.2.
+func (p *Pool) isAlias(at netip.AddrPort) bool {
+	own := p.addr.Addr()
+	sameKind := at.Addr().Is4() == own.Is4() && at.Addr().IsLoopback() == own.IsLoopback()
+
+	return p.isOwnPort(at) && (!sameKind || at.Addr() == hostNameAddr)
 }
 
 // isOwnPort reports whether an address has this agent's port, and belongs to its host.

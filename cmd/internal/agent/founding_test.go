@@ -137,6 +137,7 @@ func TestDevServerWithASharedJoinList(t *testing.T) {
 		{name: "also a host that can", join: "own 10.9.0.99", bound: true},
 		{name: "also a name that may come", join: "own unknown", bound: true},
 		{name: "also another port", join: "own localhost:8311"},
+		{name: "also another port, with -bind", join: "own localhost:8311", bound: true},
 		{name: "also another address on loopback", join: "127.0.0.1 127.0.0.2"},
 		{name: "only another host", join: "192.0.2.99"},
 	} {
