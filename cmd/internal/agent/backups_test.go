@@ -32,7 +32,9 @@ func TestBackupsAtTheStart(t *testing.T) {
 				settings := fmt.Sprintf(`{"snapshot_agent": {"interval": "1m", "directory": %q}}`, dir)
 				s := setup{dataDir: t.TempDir(), files: map[string]string{"backup.json": settings}}
 				a := s.start(t)
-				a.put("/v1/kv/a", "1")
+				for n := range 20 { // an empty server must not reach the same index, which counts as no change
+					a.put(fmt.Sprint("/v1/kv/", n), "1")
+				}
 				expect("at the first start", 30*time.Second, 0)
 				expect("after an interval", 40*time.Second, 1)
 				a.put("/v1/kv/a", "2")
