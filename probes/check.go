@@ -186,7 +186,7 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	case c.state.unconfirmed():
 		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
 	case c.state.relapsing():
-		c.log.Warn("check is late: it fails some of its probes", "output", truncate(c.state.errors.last, loggedOutput))
+		c.log.Info("check is late: it fails some of its probes", "output", truncate(c.state.errors.last, loggedOutput))
 	case res.Condition == health.Late && (s == c.reported || c.reported == ""):
 		c.log.Warn("check is late: its probe takes much longer than usual", "usual", c.lateness.usual().Round(time.Millisecond))
 	case s == c.reported && c.reportedAs == health.Late:

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -79,7 +78,7 @@ func probeGRPC(ctx context.Context, conn *grpc.ClientConn, def *catalog.CheckDef
 		res := errorResult(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
 
 		// A server's own error is a reply, as HTTP's 503 is. But only NOT_SERVING denies a role.
-		replied := len(header)+len(trailer) > 0 && ctx.Err() == nil && s.Code() != codes.DeadlineExceeded
+		replied := len(header)+len(trailer) > 0 && ctx.Err() == nil
 		if replied && !catalog.IsTagCheck(def.ID) {
 			res.Unanswered = false
 		}

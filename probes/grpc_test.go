@@ -173,6 +173,15 @@ func TestGRPCMalformedResponses(t *testing.T) {
 	}
 }
 
+// stalledHealth says at once that its own database has timed out.
+type stalledHealth struct {
+	healthpb.UnimplementedHealthServer
+}
+
+func (stalledHealth) Check(context.Context, *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
+	return nil, context.DeadlineExceeded
+}
+
 func TestGRPCErrorReplies(t *testing.T) {
 	h := health.NewServer()
 	h.SetServingStatus("bad", healthpb.HealthCheckResponse_NOT_SERVING)
@@ -186,6 +195,7 @@ func TestGRPCErrorReplies(t *testing.T) {
 		{"NOT_SERVING", "c", at + "/bad", longTimeout, true},
 		{"an error of the server", "c", at + "/unknown", longTimeout, true},
 		{"which denies no role", catalog.TagCheckID("db", "primary"), at + "/unknown", longTimeout, false},
+		{"the server's own timeout", "c", serveGRPC(t, stalledHealth{}).Addr().String(), longTimeout, true},
 		{"a closed port", "c", closedPort(t), longTimeout, false},
 		{"a timeout", "c", serveGRPC(t, slowHealth{}).Addr().String(), shortTimeout, false},
 	} {

@@ -42,6 +42,8 @@ func TestAgentWrites(t *testing.T) {
 		{service, `{"Name":"web","HTTP":"/health","Check":{}}`, 400, "HTTP: unknown", nil},
 		{service, `{"Name":"web","TCP":"x:1","TagRules":[{"Tag":"a","Check":{"TTL":"1s"}}]}`, 400, "TCP: unknown", nil},
 		{service, `{"Name":"web","Check":{"HTTP":"/health","Retries":3},"TTL":"1s"}`, 200, "", []string{"HTTP:/health"}},
+		{service, `{"Name":"web","Health":{"HTTP":"/health"}}`, 400, "Health: unknown", nil},
+		{service, `{"Name":"web","Health":"ok","HTTPS":true,"GRPC":9000}`, 200, "", []string{"Name:web"}},
 		{service, `{"Name":"web","Check":{"H2PING":"x:1"}}`, 200, "", []string{"Name:web"}},
 		{service, `{"Name":"web","Check":{"Script":"","Shell":"/bin/sh"},"Checks":[],"HealthCheck":{"HTTP":null}}`, 200, "", []string{"Name:web"}},
 		{service, `{"Name":"web","Checksum":"1","URL":"http://x","Weights":{"Passing":1,"HTTP":1}}`, 200, "", []string{"Name:web"}},

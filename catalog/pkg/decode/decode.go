@@ -151,8 +151,11 @@ func (d *decoder) unknown(m *hujson.ObjectMember, at path, near string) {
 
 func foreignKey(m *hujson.ObjectMember, at path) ForeignKey {
 	key := ForeignKey{Path: at.pattern, Text: at.text, Empty: isEmpty(&m.Value)}
-	if m.Value.Value.Kind() == '"' {
+	switch m.Value.Value.Kind() {
+	case '"':
 		key.Value = text(m.Value.Value)
+	case '{', '[':
+		key.Nested = true
 	}
 	return key
 }

@@ -54,6 +54,8 @@ type ForeignKey struct {
 	Value string
 	// Empty is true for null, false, 0, "", and lists or objects of only such values.
 	Empty bool
+	// Nested says that the value is an object or a list.
+	Nested bool
 }
 
 // Former names the successor of a former key. The value counts as the successor's. An empty value is ignored.

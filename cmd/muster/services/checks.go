@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
@@ -92,6 +93,9 @@ func outputSummary(k *api.CheckStanding) string {
 
 	if k.Late {
 		return "late: " + health.LateCause(k.LateCause).Describe()
+	}
+	if catalog.Strain(k.Strain) == catalog.StrainRateLimited {
+		return "429 Too Many Requests: exempt the path from the rate limit, or set an interval"
 	}
 
 	text := cmp.Or(strings.TrimSpace(k.Output), strings.TrimSpace(k.Notes))

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -30,10 +31,15 @@ var (
 
 // meansCheck reports whether an unknown key of a service's registration is plainly meant to define a check.
 func meansCheck(key decode.ForeignKey) bool {
-	if key.Empty || keyWithoutTarget.MatchString(key.Path) {
+	switch {
+	case key.Empty, keyWithoutTarget.MatchString(key.Path):
 		return false
+	case keyOutsideCheck.MatchString(key.Path):
+		return key.Nested || key.Value != "" // "HTTPS": true and "GRPC": 9000 describe the service
+	case key.Path == "health":
+		return key.Nested || strings.Contains(key.Value, "/") // and so does "Health": "ok"
 	}
-	return keyInCheck.MatchString(key.Path) || keyOutsideCheck.MatchString(key.Path) || keyForCheck.MatchString(key.Path)
+	return keyInCheck.MatchString(key.Path) || keyForCheck.MatchString(key.Path)
 }
 
 // requireCheck refuses a service without a check. meant is the first key for which meansCheck was true, or "".

@@ -8,16 +8,31 @@ import (
 	"muster/catalog/api"
 )
 
-// checkProbes reports the fast checks that overtax their targets. It reports nothing if there are none.
+// checkProbes reports the fast checks that are late, or that overtax their targets. It reports nothing if there are none.
 func checkProbes(ctx context.Context, c *agentInfo) []Finding {
 	checks, err := c.Agent.AgentStandings(ctx, "")
 	if err != nil {
 		return skip("the agent does not list the state of its checks: %v", err)
 	}
-	return evaluateProbes(checks)
+	return append(evaluateLateness(checks), evaluateStrain(checks)...)
 }
 
-func evaluateProbes(checks []api.CheckStanding) []Finding {
+func evaluateLateness(checks []api.CheckStanding) []Finding {
+	var late []string
+	for _, k := range checks {
+		if k.Late {
+			late = append(late, k.CheckID)
+		}
+	}
+	if late == nil {
+		return nil
+	}
+
+	return warn("`muster why SERVICE` says whether their probes are slow, or some fail",
+		"DNS prefers other instances, because these checks are late: %s", shortList(late))
+}
+
+func evaluateStrain(checks []api.CheckStanding) []Finding {
 	strained := map[catalog.Strain][]string{}
 	for _, k := range checks {
 		strain := catalog.Strain(k.Strain)

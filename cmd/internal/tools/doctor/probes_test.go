@@ -9,7 +9,7 @@ import (
 
 func TestProbesThatOvertaxTheirTargets(t *testing.T) {
 	cheap := api.CheckStanding{CheckID: "cheap"}
-	if found := evaluateProbes([]api.CheckStanding{cheap}); found != nil {
+	if found := evaluateStrain([]api.CheckStanding{cheap}); found != nil {
 		t.Errorf("a cheap probe has the findings %v", found)
 	}
 
@@ -17,9 +17,16 @@ func TestProbesThatOvertaxTheirTargets(t *testing.T) {
 		"rate-limited": `for web. Exempt the path from the rate limit, or set an "interval"`,
 		"slow":         `for web. Probe a cheaper path, or set an "interval"`,
 	} {
-		found := evaluateProbes([]api.CheckStanding{cheap, {CheckID: "web", Strain: strain}})
+		found := evaluateStrain([]api.CheckStanding{cheap, {CheckID: "web", Strain: strain}})
 		if len(found) != 1 || found[0].Level != Warn || !strings.Contains(found[0].String(), want) {
 			t.Errorf("%s: %v, want one warning with %q", strain, found, want)
 		}
+	}
+}
+
+func TestLateChecks(t *testing.T) {
+	found := evaluateLateness([]api.CheckStanding{{CheckID: "db"}, {CheckID: "web", Late: true}})
+	if len(found) != 1 || found[0].Level != Warn || !strings.HasSuffix(found[0].Text, "are late: web") {
+		t.Errorf("%v, want one warning about web", found)
 	}
 }
