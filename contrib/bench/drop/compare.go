@@ -41,7 +41,7 @@ func (p *program) check(address string, interval time.Duration) map[string]any {
 	return map[string]any{"http": "http://" + address + "/health", "interval": interval.String()}
 }
 
-// compare runs the parts "failures" and "cost". The clusters of all programs run at the same time.
+// compare runs the parts "failures", "cost" and "incidents". The clusters of all programs run at the same time.
 func compare(ctx context.Context, o options, r *report) (err error) {
 	var programs []*program
 	defer func() {
@@ -84,6 +84,12 @@ func compare(ctx context.Context, o options, r *report) (err error) {
 		r.Costs, err = measureCosts(ctx, programs, o.costFor)
 		if err != nil {
 			return fmt.Errorf("cost: %w", err)
+		}
+	}
+	if slices.Contains(o.parts, "incidents") {
+		r.Incidents, err = measureIncidents(ctx, programs, o)
+		if err != nil {
+			return fmt.Errorf("incidents: %w", err)
 		}
 	}
 

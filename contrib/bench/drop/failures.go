@@ -28,25 +28,18 @@ const (
 // trialsApart is the time between the starts of two trials, which keeps their load low.
 const trialsApart = 2 * time.Second
 
-// outcome is the result of one event in one trial.
-type outcome struct {
-	took time.Duration // until another agent's DNS has changed
-	lost int           // requests of the caller
-}
-
 // failures holds the results of one program at one interval.
 type failures struct {
 	Name   string             `json:"name"`
 	Events map[string]summary `json:"events"`
 
-	trials []map[string]outcome
+	trials []map[string]time.Duration // by event: the time until another agent's DNS has changed
 }
 
 // summary is the result of one event in all trials.
 type summary struct {
 	Median float64 `json:"median_seconds"`
 	Max    float64 `json:"max_seconds"`
-	Lost   float64 `json:"mean_lost_requests"`
 }
 
 // measureFailures runs all trials of all programs side by side, because they mostly wait.
@@ -57,7 +50,7 @@ func measureFailures(ctx context.Context, programs []*program, o options) ([]*fa
 	var all []*failures
 	for _, p := range programs {
 		for _, interval := range []time.Duration{defaultInterval, 10 * time.Second} {
-			f := &failures{Name: fmt.Sprintf("%s, %v", p.name, interval), trials: make([]map[string]outcome, o.trials)}
+			f := &failures{Name: fmt.Sprintf("%s, %v", p.name, interval), trials: make([]map[string]time.Duration, o.trials)}
 			if interval == defaultInterval && p.name != consul {
 				f.Name = p.name + ", default"
 			}
@@ -100,42 +93,33 @@ func (f *failures) summarize() {
 	f.Events = map[string]summary{}
 	for event := range f.trials[0] {
 		var times []time.Duration
-		lost := 0
 		for _, outcomes := range f.trials {
-			times = append(times, outcomes[event].took)
-			lost += outcomes[event].lost
+			times = append(times, outcomes[event])
 		}
 
 		slices.Sort(times)
 		f.Events[event] = summary{
 			Median: percentile.Of(times, 50).Seconds(),
 			Max:    slices.Max(times).Seconds(),
-			Lost:   float64(lost) / float64(len(times)),
 		}
 	}
 }
 
 func printFailures(out io.Writer, all []*failures) {
-	table := func(events []string, cell func(summary) string) {
-		w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-		for _, f := range all {
-			fmt.Fprintf(w, "\t%s", f.Name)
-		}
-		for _, event := range events {
-			fmt.Fprintf(w, "\n%s", event)
-			for _, f := range all {
-				fmt.Fprintf(w, "\t%s", cell(f.Events[event]))
-			}
-		}
-		fmt.Fprint(w, "\n\n")
-		w.Flush()
+	fmt.Fprint(out, "one of three instances: seconds until another agent's DNS changes, median / maximum\n\n")
+	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+
+	for _, f := range all {
+		fmt.Fprintf(w, "\t%s", f.Name)
 	}
 
-	fmt.Fprint(out, "one of three instances: seconds until another agent's DNS changes, median / maximum\n\n")
-	table([]string{killed, errors503, hangs, recovers}, func(s summary) string {
-		return fmt.Sprintf("%.2f / %.2f", s.Median, s.Max)
-	})
+	for _, event := range []string{killed, errors503, hangs, recovers} {
+		fmt.Fprintf(w, "\n%s", event)
+		for _, f := range all {
+			fmt.Fprintf(w, "\t%.2f / %.2f", f.Events[event].Median, f.Events[event].Max)
+		}
+	}
 
-	fmt.Fprintf(out, "requests that a caller loses in one failure, at %d a second, mean\n\n", callsPerSecond)
-	table([]string{killed, errors503, hangs}, func(s summary) string { return fmt.Sprintf("%.1f", s.Lost) })
+	fmt.Fprint(w, "\n\n")
+	w.Flush()
 }

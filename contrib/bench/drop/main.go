@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command drop measures how fast a failing instance leaves DNS, and what checks cost.
+// Command drop measures how fast a failing instance leaves DNS, what callers lose, and what checks cost.
 //
 // It runs clusters of three servers and two clients as processes in 127.0.0.0/8. contrib/bench/drop.sh builds and runs it,
 // and describes its parts.
@@ -25,6 +25,8 @@ type options struct {
 	consul, release  string // paths of programs to compare with
 	parts            []string
 	trials           int
+	incidents        []string // empty for all
+	resolver         string
 	drops            int
 	kinds            []string
 	every            time.Duration
@@ -41,12 +43,14 @@ const servers, clients = 3, 2
 
 func main() {
 	var o options
-	var parts, kinds, at string
+	var parts, kinds, picked, at string
 	flag.StringVar(&o.muster, "muster", "", "the binary to measure")
 	flag.StringVar(&o.consul, "consul", "", "a Consul program, to compare with")
 	flag.StringVar(&o.release, "release", "", "the program of the last release, to compare with")
-	flag.StringVar(&parts, "parts", "failures,cost", "what to measure: failures, cost, spread")
+	flag.StringVar(&parts, "parts", "failures,cost", "what to measure: failures, cost, incidents, spread")
 	flag.IntVar(&o.trials, "trials", 21, "how often each failure is measured for each program and interval")
+	flag.StringVar(&picked, "incidents", "", "incidents to measure (default: all): "+incidentNames())
+	flag.StringVar(&o.resolver, "resolver", "", "the address in /etc/resolv.conf, at which the part incidents runs dnsmasq")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
 	flag.StringVar(&o.net, "net", "", "first two octets of all addresses, such as 127.7 (default: random)")
 	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are killed, without and with load")
@@ -65,6 +69,10 @@ func main() {
 	}
 	o.parts = strings.Split(parts, ",")
 	o.kinds = strings.Split(kinds, ",")
+	if picked != "" {
+		o.incidents = strings.Split(picked, ",")
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	r := &report{Seed: o.seed, Drops: o.drops}
@@ -95,9 +103,12 @@ func run(ctx context.Context, o options, r *report) (err error) {
 		}
 	}
 	for _, part := range o.parts {
-		if !slices.Contains([]string{"failures", "cost", "spread"}, part) {
-			return fmt.Errorf("-parts: %q is not one of failures, cost, spread", part)
+		if !slices.Contains([]string{"failures", "cost", "incidents", "spread"}, part) {
+			return fmt.Errorf("-parts: %q is not one of failures, cost, incidents, spread", part)
 		}
+	}
+	if slices.Contains(o.parts, "incidents") && o.resolver == "" {
+		return errors.New("the part incidents needs -resolver, which drop.sh sets")
 	}
 	if o.trials < 1 || o.costFor <= 0 {
 		return errors.New("-trials and -cost-for must be above 0; -parts leaves a measurement out")
@@ -106,7 +117,7 @@ func run(ctx context.Context, o options, r *report) (err error) {
 		o.net = fmt.Sprintf("127.%d", 1+rand.IntN(254)) // concurrent runs must not collide
 	}
 
-	if slices.Contains(o.parts, "failures") || slices.Contains(o.parts, "cost") {
+	if slices.ContainsFunc(o.parts, func(part string) bool { return part != "spread" }) {
 		if err := compare(ctx, o, r); err != nil {
 			return err
 		}

@@ -22,10 +22,11 @@ type report struct {
 	FlipRate  float64 `json:"flips_per_second,omitempty"`
 	EntryRate float64 `json:"log_entries_per_second,omitempty"`
 
-	Versions []string    `json:"versions,omitempty"`
-	Failures []*failures `json:"failures,omitempty"`
-	Costs    []cost      `json:"costs,omitempty"`
-	Machine  float64     `json:"load_average,omitempty"` // after the failures and costs
+	Versions  []string       `json:"versions,omitempty"`
+	Failures  []*failures    `json:"failures,omitempty"`
+	Costs     []cost         `json:"costs,omitempty"`
+	Incidents *incidentTable `json:"incidents,omitempty"`
+	Machine   float64        `json:"load_average,omitempty"` // after the failures, costs and incidents
 
 	Verdict string `json:"verdict"` // "ok", or the error
 }
@@ -113,6 +114,9 @@ func (r *report) print(out io.Writer) {
 	}
 	if len(r.Costs) > 0 {
 		printCosts(out, r.Costs)
+	}
+	if r.Incidents != nil {
+		r.Incidents.print(out)
 	}
 	if len(r.Rows) > 0 {
 		r.printSpread(out)

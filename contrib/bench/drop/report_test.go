@@ -78,10 +78,10 @@ func TestPrintEndsInALineOfJSON(t *testing.T) {
 }
 
 func TestPrintComparison(t *testing.T) {
-	f := &failures{Name: thisTree, trials: []map[string]outcome{
-		{hangs: {took: 9 * time.Second, lost: 30}},
-		{hangs: {took: time.Second, lost: 2}},
-		{hangs: {took: 2 * time.Second, lost: 7}},
+	f := &failures{Name: thisTree, trials: []map[string]time.Duration{
+		{hangs: 9 * time.Second},
+		{hangs: time.Second},
+		{hangs: 2 * time.Second},
 	}}
 	f.summarize()
 	c := cost{Checks: 20, Interval: time.Second, Clients: []usage{{thisTree, 1.5, 20}, {consul, 2, 19}}}
@@ -90,7 +90,7 @@ func TestPrintComparison(t *testing.T) {
 	(&report{Failures: []*failures{f}, Costs: []cost{c}}).print(&out)
 
 	words := strings.Join(strings.Fields(out.String()), " ")
-	for _, want := range []string{"hangs 2.00 / 9.00", "hangs 13.0", "20 1s 1.50 (20) 2.00 (19) 0.75"} {
+	for _, want := range []string{"hangs 2.00 / 9.00", "20 1s 1.50 (20) 2.00 (19) 0.75"} {
 		if !strings.Contains(words, want) {
 			t.Errorf("the tables lack %q:\n%s", want, &out)
 		}

@@ -21,8 +21,6 @@ const (
 
 	// calmTime is the least time between a change in DNS and the next event.
 	calmTime = 3 * time.Second
-	// changeTimeout limits the wait for a change in DNS.
-	changeTimeout = time.Minute
 )
 
 // trial is one service of three instances, of which one goes through every event once.
@@ -42,7 +40,7 @@ func (t *trial) hosts() []*fleet.Agent {
 	return []*fleet.Agent{t.Clients()[0], t.Servers()[0], t.Servers()[1]}
 }
 
-func (t *trial) run(ctx context.Context) (map[string]outcome, error) {
+func (t *trial) run(ctx context.Context) (map[string]time.Duration, error) {
 	for _, i := range []int{1, 2} {
 		l, err := net.Listen("tcp", t.address(i))
 		if err != nil {
@@ -80,12 +78,12 @@ func (t *trial) register(ctx context.Context, i int) error {
 	return t.Call(ctx, t.hosts()[i], "PUT", "/v1/agent/service/register", def, nil)
 }
 
-func (t *trial) runEvents(ctx context.Context, e *endpoint) (map[string]outcome, error) {
+func (t *trial) runEvents(ctx context.Context, e *endpoint) (map[string]time.Duration, error) {
 	signal := func(s syscall.Signal) func() error {
 		return func() error { return e.process.Signal(s) }
 	}
 
-	outcomes := map[string]outcome{}
+	outcomes := map[string]time.Duration{}
 	for _, step := range []struct {
 		event string // empty if the step only prepares the next
 		cause func() error
@@ -113,50 +111,19 @@ func (t *trial) runEvents(ctx context.Context, e *endpoint) (map[string]outcome,
 	return outcomes, nil
 }
 
-// measure causes an event, and waits until DNS has the wanted instances. After a failure, a caller uses the name meanwhile.
-func (t *trial) measure(ctx context.Context, cause func() error, want set) (got outcome, err error) {
+// measure causes an event, and returns the time until DNS has the wanted instances.
+func (t *trial) measure(ctx context.Context, cause func() error, want set) (time.Duration, error) {
 	began := time.Now()
 	if err := cause(); err != nil {
-		return got, err
+		return 0, err
 	}
 
-	if want == otherTwo {
-		stop := startCaller(t.Last().DNS(), fmt.Sprintf("http://%s.service.consul.:%d/", t.service(), t.port))
-		defer func() { got.lost = stop() }()
-	}
-
-	err = t.await(ctx, want)
-	got.took = time.Since(began)
-	return got, err
+	err := t.await(ctx, want)
+	return time.Since(began), err
 }
 
 // await waits until the last client answers with exactly the wanted instances.
 func (t *trial) await(ctx context.Context, want set) error {
-	query, err := packQuery(t.service() + ".service.consul")
-	if err != nil {
-		return err
-	}
-	conn, err := net.Dial("udp", t.Last().DNS())
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-
-	w := &watcher{conn: conn, query: query, base: firstIP}
-	buf := make([]byte, 4096)
-	began := time.Now()
-	for id := uint16(1); ; id++ {
-		got, err := w.poll(id, buf)
-		if err == nil && got == want {
-			return nil
-		}
-		if time.Since(began) > changeTimeout {
-			return errors.Join(fmt.Errorf("DNS has the instances %03b after %v, want %03b", got, changeTimeout, want), err)
-		}
-
-		// Consul's servers answer each query. So the pause grows with the wait, and adds at most 10 ms and 2 % to it.
-		if err := wait.Sleep(ctx, 10*time.Millisecond+time.Since(began)/50); err != nil {
-			return err
-		}
-	}
+	inDNS := func() (set, error) { return askDNS(t.Last(), t.service()) }
+	return awaitListing(ctx, inDNS, allThree, want)
 }
