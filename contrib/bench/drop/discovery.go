@@ -6,10 +6,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/netip"
+	"syscall"
 
 	"muster/contrib/cluster/fleet"
 )
@@ -47,14 +50,24 @@ func (d *discovery) definition(i int) map[string]any {
 	return def
 }
 
+// put sends a request to the agent of an instance. Go does not repeat a PUT if the agent has just closed an idle
+// connection, so put does.
+func (d *discovery) put(ctx context.Context, i int, path string, body, into any) error {
+	err := d.Call(ctx, d.host(i), "PUT", path, body, into)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return d.Call(ctx, d.host(i), "PUT", path, body, into)
+	}
+	return err
+}
+
 func (d *discovery) start(ctx context.Context) error {
 	for i := range d.episode.instances {
-		if err := d.Call(ctx, d.host(i), "PUT", "/v1/agent/service/register", d.definition(i), nil); err != nil {
+		if err := d.put(ctx, i, "/v1/agent/service/register", d.definition(i), nil); err != nil {
 			return err
 		}
 
 		d.episode.atEnd(func() error {
-			return d.Call(ctx, d.host(i), "PUT", "/v1/agent/service/deregister/"+d.id(i), nil, nil)
+			return d.put(ctx, i, "/v1/agent/service/deregister/"+d.id(i), nil, nil)
 		})
 	}
 	return nil
@@ -98,7 +111,7 @@ func (d *discovery) createSession(ctx context.Context) error {
 	def := map[string]any{"Checks": []string{"service:" + d.id(0)}}
 
 	var created struct{ ID string }
-	err := d.Call(ctx, d.host(0), "PUT", "/v1/session/create", def, &created)
+	err := d.put(ctx, 0, "/v1/session/create", def, &created)
 	d.session = created.ID
 	return err
 }

@@ -24,7 +24,7 @@ type incident struct {
 	variants    []variant // measured besides the default settings
 }
 
-// variant is a setting that only muster's services get. The zero value stands for the default settings.
+// variant is a setting that only this tree's services get. The zero value stands for the default settings.
 type variant struct {
 	name  string
 	check map[string]any

@@ -90,7 +90,7 @@ func episodesOf(in incident, programs []*program) []*episode {
 	var all []*episode
 	for _, p := range programs {
 		variants := []variant{{}}
-		if p.name != consul {
+		if p.name == thisTree {
 			variants = append(variants, in.variants...)
 		}
 
