@@ -32,9 +32,10 @@ type variant struct {
 }
 
 var (
-	flapLimit   = variant{name: "flap_limit 4", check: map[string]any{"flap_limit": 4}}
-	threshold   = variant{name: "failures_before_critical 3", check: map[string]any{"failures_before_critical": 3}}
-	lastPassing = variant{name: "last_passing", guard: map[string]any{"when_all_critical": "last_passing"}}
+	flapLimit     = variant{name: "flap_limit 4", check: map[string]any{"flap_limit": 4}}
+	longFlapLimit = variant{name: "flap_limit 4 in 5m", check: map[string]any{"flap_limit": 4, "flap_window": "5m"}}
+	threshold     = variant{name: "failures_before_critical 3", check: map[string]any{"failures_before_critical": 3}}
+	lastPassing   = variant{name: "last_passing", guard: map[string]any{"when_all_critical": "last_passing"}}
 )
 
 var incidents = []incident{
@@ -95,7 +96,7 @@ var incidents = []incident{
 		instances: 10, affected: 10, fault: fault{errorShare: 0.05, onlyProbes: true},
 		window: 5 * time.Minute, rate: 2, copies: 1,
 		gauges:   []*gauge{lostRequests, healthChanges, timeListed},
-		variants: []variant{flapLimit, threshold},
+		variants: []variant{flapLimit, longFlapLimit, threshold},
 	},
 	{
 		name: "gunicorn", title: "two gunicorns at 70 % pause for 2 s",

@@ -26,6 +26,7 @@ type options struct {
 	parts            []string
 	trials           int
 	incidents        []string // empty for all
+	copies           int      // 0 leaves each incident its own number
 	resolver         string
 	drops            int
 	kinds            []string
@@ -50,6 +51,7 @@ func main() {
 	flag.StringVar(&parts, "parts", "failures,cost", "what to measure: failures, cost, incidents, spread")
 	flag.IntVar(&o.trials, "trials", 21, "how often each failure is measured for each program and interval")
 	flag.StringVar(&picked, "incidents", "", "incidents to measure (default: all): "+incidentNames())
+	flag.IntVar(&o.copies, "copies", 0, "copies of each incident, best no multiple of 2 or 5 (default: its own number)")
 	flag.StringVar(&o.resolver, "resolver", "", "the address in /etc/resolv.conf, at which the part incidents runs dnsmasq")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
 	flag.StringVar(&o.net, "net", "", "first two octets of all addresses, such as 127.7 (default: random)")

@@ -62,6 +62,10 @@ func schedule(picked []incident, programs []*program, o options) []*episode {
 
 	var all []*episode
 	for _, in := range picked {
+		if o.copies > 0 {
+			in.copies = o.copies
+		}
+
 		rng := rand.New(rand.NewPCG(o.seed, uint64(crc32.ChecksumIEEE([]byte(in.name)))))
 
 		// The copies spread over the time that the longest incident takes anyway, which keeps the load even.
