@@ -14,7 +14,7 @@
 # incidents: Services go through the partial, short and shared failures of drop/incidents.go, all at the same time. The table
 # shows what callers lose with muster's default check, with Consul at 10 s, and behind HAProxy with its own check. Callers
 # resolve with glibc through dnsmasq. This part needs root and a free core, and takes six minutes. "-incidents half,slow"
-# picks some. If the row "nothing fails" loses requests, the machine is too busy. The JSON counts the losses by cause.
+# picks some. If the row "nothing fails" loses requests, the machine is too busy, and the run fails. The JSON has the causes.
 #
 # spread: Only this tree runs. Twenty instances of one service, each a process, have one of these -kinds of check:
 #

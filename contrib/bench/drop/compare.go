@@ -45,6 +45,10 @@ func (p *program) check(address string, interval time.Duration) map[string]any {
 func compare(ctx context.Context, o options, r *report) (err error) {
 	var programs []*program
 	defer func() {
+		load, loadErr := loadAverage() // it can explain a failed run
+		r.Machine = load
+		err = errors.Join(err, loadErr)
+
 		for _, p := range programs {
 			err = errors.Join(err, p.KillAll())
 		}
@@ -92,9 +96,7 @@ func compare(ctx context.Context, o options, r *report) (err error) {
 			return fmt.Errorf("incidents: %w", err)
 		}
 	}
-
-	r.Machine, err = loadAverage()
-	return err
+	return nil
 }
 
 func newCluster(path, dir, net string) *fleet.Cluster {

@@ -12,6 +12,7 @@ import (
 // incident is something that happens to a service, and what is measured meanwhile.
 type incident struct {
 	name, title string
+	control     bool // a lost request voids the run
 	instances   int
 	affected    int // how many instances have the fault, from the first on
 	fault       fault
@@ -40,8 +41,7 @@ var (
 
 var incidents = []incident{
 	{
-		// A loss in this row shows that the machine is too busy for the benchmark.
-		name: "none", title: "nothing fails",
+		name: "none", title: "nothing fails", control: true,
 		instances: 3,
 		window:    5 * time.Minute, rate: 5, copies: 1,
 		gauges: []*gauge{lostRequests},

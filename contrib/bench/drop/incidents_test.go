@@ -101,6 +101,22 @@ func TestIncidentTable(t *testing.T) {
 	}
 }
 
+func TestOnlyALossWithoutAFaultVoidsTheRun(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		episode episode
+		void    bool
+	}{
+		{"the control loses nothing", episode{incident: incident{control: true}}, false},
+		{"the control loses a request", episode{incident: incident{control: true}, losses: []string{"timeout"}}, true},
+		{"another incident loses a request", episode{losses: []string{"timeout"}}, false},
+	} {
+		if err := checkControls([]*episode{&c.episode}); (err != nil) != c.void {
+			t.Errorf("%s: the error is %v, want one: %t", c.name, err, c.void)
+		}
+	}
+}
+
 func TestCauseOfLoss(t *testing.T) {
 	for want, err := range map[string]error{
 		"lookup: no such host": &net.OpError{Err: &net.DNSError{Name: "web", Err: "no such host"}},

@@ -50,7 +50,17 @@ func measureIncidents(ctx context.Context, programs []*program, o options) (_ *i
 		return nil, err
 	}
 
-	return tabulate(episodes), nil
+	return tabulate(episodes), checkControls(episodes)
+}
+
+// checkControls returns an error if a service without a fault has lost requests. The other rows are then too high.
+func checkControls(episodes []*episode) error {
+	for _, e := range episodes {
+		if e.control && len(e.losses) > 0 {
+			return fmt.Errorf("%s lost %d requests without a fault: is the machine too busy?", e.column, len(e.losses))
+		}
+	}
+	return nil
 }
 
 // schedule returns the episodes of some incidents. A copy has the same times and random numbers in every column.
