@@ -115,14 +115,15 @@ func (k *Keeper) mayAwaitRestore() bool {
 		return true
 	}
 
+	own := extentOf(k.cfg.Snapshot())
 	last := k.lastWritten()
 	if last == nil {
-		return false
+		return own.empty // the backups may be elsewhere
 	}
 
 	path := filepath.Join(k.cfg.Dir, last.name())
 	m, err := metaOf(path)
-	return err == nil && extentOf(k.cfg.Snapshot()).losesDataOf(m, path) // a damaged file cannot be restored
+	return err == nil && own.losesDataOf(m, path) // a damaged file cannot be restored
 }
 
 // untilDue returns the time until the newest snapshot is an interval old, or 0 if there is none.

@@ -59,3 +59,24 @@ func TestBackupsAtTheStart(t *testing.T) {
 		})
 	}
 }
+
+// The operator has moved the backups away, and restarts the empty server before the restore.
+func TestNoEarlyBackupOfNothing(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		dir := t.TempDir()
+		settings := fmt.Sprintf(`{"snapshot_agent": {"interval": "1h", "directory": %q}}`, dir)
+		s := setup{dataDir: t.TempDir(), files: map[string]string{"backup.json": settings}}
+
+		for range 2 {
+			s.after = s.start(t)
+			time.Sleep(30 * time.Second)
+			if err := s.after.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
+			t.Errorf("the backups are %v (%v), want none", files, err)
+		}
+	})
+}
