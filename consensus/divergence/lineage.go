@@ -85,6 +85,36 @@ func SameLineage(servers []gossip.Member, own string) []gossip.Member {
 	})
 }
 
+// KeepLineage returns the servers that a client may use, given the lineage of its copy. It leaves out those with other
+// data while at least two servers have the client's, and one of them is alive.
+//
+// Two survivors keep serving beside three servers that have founded an empty cluster; see [outnumbered]. By numbers alone,
+// their clients would move to the empty one, and get 404 for their keys. A single server binds no client, because it may
+// be a rebuilt one that is about to yield.
+func KeepLineage(servers []gossip.Member, own catalog.Lineage) []gossip.Member {
+	prefix := fmt.Sprintf("%.8s", own)
+	isOwn := func(m gossip.Member) bool {
+		return strings.HasPrefix(m.Tags[leader.TagLineage], prefix) && !IsWithdrawn(m) && !leader.IsDev(m)
+	}
+
+	known := 0
+	anyAlive := false
+	for _, m := range servers {
+		if isOwn(m) {
+			known++
+			anyAlive = anyAlive || m.Status == gossip.Alive
+		}
+	}
+	if known < 2 || !anyAlive {
+		return servers
+	}
+
+	return slices.DeleteFunc(slices.Clone(servers), func(m gossip.Member) bool {
+		tag := m.Tags[leader.TagLineage]
+		return tag != "" && !strings.HasPrefix(tag, prefix)
+	})
+}
+
 // durableLineages returns the lineage tags of the servers with a data directory. No number of -dev servers outweighs them.
 func durableLineages(servers []gossip.Member) (tags []string) {
 	for _, m := range servers {

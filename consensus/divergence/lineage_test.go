@@ -27,28 +27,52 @@ func TestSameLineage(t *testing.T) {
 		{"recovered without those that died", "a=1- b=1- c=2", "", "c"},
 		{"those that died are back", "a=1.withdrawn b=1.withdrawn c=2", "", "c"},
 	} {
-		var servers []gossip.Member
-		for _, words := range strings.Fields(tc.servers) {
-			name, lineage, _ := strings.Cut(words, "=")
-			lineage, failed := strings.CutSuffix(lineage, "-")
-			lineage, empty := strings.CutSuffix(lineage, "0")
-			m := gossip.Member{Name: name, Status: gossip.Alive, Tags: map[string]string{leader.TagLineage: lineage}}
-			if !empty {
-				m.Tags[leader.TagState] = "1"
-			}
-			if failed {
-				m.Status = gossip.Failed
-			}
-			servers = append(servers, m)
-		}
-		var got []string
-		for _, m := range SameLineage(servers, tc.own) {
-			got = append(got, m.Name)
-		}
-		if strings.Join(got, " ") != tc.want {
-			t.Errorf("%s: %v, want %s", tc.name, got, tc.want)
+		if got := namesOf(SameLineage(parseServers(tc.servers), tc.own)); got != tc.want {
+			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
 		}
 	}
+}
+
+func TestKeepLineage(t *testing.T) {
+	for _, tc := range []struct{ name, servers, want string }{
+		{"two survivors beside a larger cluster", "a=own.1 b=own.1 c=2 d=2 e=2 f=0", "a b f"},
+		{"also while one of them is down", "a=own.1 b=own.1- c=2 d=2 e=2", "a b"},
+		{"a single server binds no client", "a=own.1 b=2 c=2", "a b c"},
+		{"nor do the lost servers of a recovered cluster", "a=own.1- b=own.1- c=2", "a b c"},
+		{"also when they are back", "a=own.withdrawn b=own.withdrawn c=2", "a b c"},
+	} {
+		servers := parseServers(strings.ReplaceAll(tc.servers, "own", "bb000000"))
+		if got := namesOf(KeepLineage(servers, catalog.Lineage{0xbb})); got != tc.want {
+			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+// parseServers reads words of the form NAME=LINEAGE. The lineage 0 means no data, and a "-" at the end a failed server.
+func parseServers(text string) []gossip.Member {
+	var servers []gossip.Member
+	for _, words := range strings.Fields(text) {
+		name, lineage, _ := strings.Cut(words, "=")
+		lineage, failed := strings.CutSuffix(lineage, "-")
+		lineage, empty := strings.CutSuffix(lineage, "0")
+		m := gossip.Member{Name: name, Status: gossip.Alive, Tags: map[string]string{leader.TagLineage: lineage}}
+		if !empty {
+			m.Tags[leader.TagState] = "1"
+		}
+		if failed {
+			m.Status = gossip.Failed
+		}
+		servers = append(servers, m)
+	}
+	return servers
+}
+
+func namesOf(servers []gossip.Member) string {
+	var names []string
+	for _, m := range servers {
+		names = append(names, m.Name)
+	}
+	return strings.Join(names, " ")
 }
 
 func TestOutnumbered(t *testing.T) {

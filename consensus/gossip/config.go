@@ -60,7 +60,7 @@ type Config struct {
 	LeftTimeout      time.Duration // how long a member that left is kept; 0 means 24 h
 	Timing           Timing
 
-	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] then ends if it finds only this
+	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] may then end if it finds only this
 	// agent. It may be nil.
 	HasLeader func() bool
 

@@ -91,13 +91,14 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
+	began := time.Now()
 	for try := 1; ; try++ {
 		n, err := p.Join(ctx, addrs())
 		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
 			err = nil // a saved member or `muster join` has brought this client in
 		}
 		p.joinErr.Store(&err)
-		if errors.Is(err, ErrOnlySelf) && p.cfg.HasLeader != nil && p.cfg.HasLeader() {
+		if errors.Is(err, ErrOnlySelf) && p.hasCluster(time.Since(began)) {
 			return nil // it has its cluster, and the name may later pass to another one
 		}
 		if err == nil {
@@ -130,6 +131,18 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 			return errNotRunning
 		}
 	}
+}
+
+// maxNameDelay is how long a name in retry_join may take to list all servers.
+const maxNameDelay = 5 * time.Minute
+
+// hasCluster reports whether an agent that finds only itself may stop looking. A leader alone is no proof: a rebuilt
+// server with bootstrap leads at once, and must still meet the servers that have the data.
+func (p *Pool) hasCluster(waited time.Duration) bool {
+	if p.cfg.HasLeader == nil || !p.cfg.HasLeader() {
+		return false
+	}
+	return len(p.Members()) > 1 || waited >= maxNameDelay
 }
 
 // seesServer reports whether a server is known to be alive.

@@ -84,9 +84,31 @@ func TestEmptyServersDisplaceNoSurvivors(t *testing.T) {
 				for _, name := range []string{"s2", "s3", "c1"} {
 					c.by[name].want("GET", "/v1/kv/a?raw", "", 200, "kept")
 				}
+
+				if meet {
+					c.kill(c.by["c1"])
+					c.restart(c.by["c1"])
+					time.Sleep(10 * time.Second)
+					c.by["c1"].want("GET", "/v1/kv/a?raw", "", 200, "kept")
+				}
 			})
 		})
 	}
+}
+
+func TestRebuiltServerFindsOnlyItselfAtFirst(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := startBehindName(t, "s1", "s2", "s3")
+		c.kill(c.by["s1"])
+
+		t.point(joinName, "spare")
+		rebuilt := c.startJoining(t, setup{name: "s1", machine: "spare", dataDir: t.TempDir(), join: []string{joinName}})
+		time.Sleep(30 * time.Second)
+
+		t.point(joinName, "spare", "s2", "s3")
+		time.Sleep(30 * time.Second)
+		rebuilt.logged("this server withdraws")
+	})
 }
 
 // The first server is rebuilt without a join address.

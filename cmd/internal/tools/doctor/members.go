@@ -102,7 +102,8 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 	if len(gone) > 0 {
 		remedy := "check them. `muster force-leave NODE` removes one that is gone for good"
 		if failedServers > 0 && failedServers >= servers {
-			remedy = "start the servers again: writes need a majority of them. If they are lost, see \"When most servers are lost\" in fix/recovery.md"
+			remedy = "start the servers again: writes need a majority of them. If they run at new addresses, run `muster join ADDRESS`. " +
+				"If they are lost, see \"When most servers are lost\" in fix/recovery.md"
 		}
 		out = append(out, warn(remedy, "%s of %d failed: %s", countOrNone(len(gone)), len(members), shortList(gone))...)
 	}

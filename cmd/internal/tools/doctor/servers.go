@@ -122,7 +122,7 @@ func (f quorumFacts) evaluateServers() []Finding {
 	switch {
 	case len(unhealthy) > 0:
 		return fail("check them and the network between them. Replace servers that are gone for good. "+
-			"On one that was rebuilt at another address, run `muster join ADDRESS`",
+			"On one that was rebuilt at another address, run `muster join ADDRESS` before you add further servers",
 			"%s; not healthy: %s", state, shortList(unhealthy))
 	case len(joining) > 0:
 		return warn("wait: a new server gets its vote after about ten seconds", "%s; without a vote yet: %s", state, strings.Join(joining, ", "))

@@ -62,6 +62,9 @@ func (n *Node) ServerAddrs() []string {
 	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return isAlive(m) && listed(m) && !divergence.IsWithdrawn(m) }) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !listed(m) })
 	}
+	if !n.Config().Server {
+		known = divergence.KeepLineage(known, n.State.Snapshot().Lineage())
+	}
 	known = divergence.SameLineage(known, n.lineage())
 	if slices.ContainsFunc(known, isAlive) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
