@@ -51,7 +51,7 @@ export function moreUrgent(a, b) {
 export function dnsNote(considered) {
   if (considered.Status === "critical" && considered.Guard) return { short: "in DNS", why: considered.GuardWhy };
 
-  const why = considered.Why.replace(/^late: /, ""); // the short note says that
+  const why = considered.Why?.replace(/^late: /, ""); // the short note says that
   if (considered.Verdict === "late") return { short: "late, not in DNS", why };
   if (considered.Late && considered.Verdict !== "not-passing") return { short: "late", why };
   return ["not-passing", "not-reporting"].includes(considered.Verdict) ? { short: "not in DNS", why: considered.Why } : null;

@@ -86,6 +86,7 @@ for (const [considered, want] of [
   [{ Status: "warning", Verdict: "not-passing" }, "not in DNS"], [{ Status: "passing", Verdict: "not-reporting" }, "not in DNS"],
   [{ Status: "passing", Verdict: "late", Late: true }, "late, not in DNS"], [{ Status: "passing", Verdict: "answered", Late: true }, "late"],
 ]) assert.equal(dnsNote(considered)?.short, want);
+assert.equal(dnsNote({ Verdict: "late", Why: "late: it fails some of its probes" }).why, "it fails some of its probes");
 
 const { isNotReporting, notReporting } = await import(pathToFileURL(process.argv[2]));
 
