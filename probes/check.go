@@ -22,14 +22,14 @@ const loggedOutput = 256
 
 // A check is the running state of one check definition.
 type check struct {
-	def         catalog.CheckDefinition
-	thresholds  thresholds
-	runner      *Runner
-	log         *slog.Logger
-	ctx         context.Context
-	cancel      context.CancelFunc
-	startedWith int  // how many other checks started at the same time
-	edited      bool // it replaced a check with the same ID
+	def        catalog.CheckDefinition
+	thresholds thresholds
+	runner     *Runner
+	log        *slog.Logger
+	ctx        context.Context
+	cancel     context.CancelFunc
+	place      batchPlace
+	edited     bool // it replaced a check with the same ID
 	// resend asks a check that reports only changes to report its status again.
 	resend       chan struct{}
 	waker        *waker         // used by periodic checks only

@@ -75,9 +75,12 @@ func (l *lateness) probed(a attempt, status catalog.Status, now time.Time) {
 
 	// An instance that has become slow must stay out through an incident. But a new version may be slower for good.
 	isNewPace := succeeded(a.Status) && l.late && now.Sub(l.since) >= newPaceAfter
-	if (prompt || isNewPace) && !a.paused {
+
+	// The target works on while the agent is delayed, so a probe that was mostly delay says little about its pace.
+	isTimed := a.delay <= a.took/2 || len(l.durations) == 0
+	if (prompt || isNewPace) && isTimed {
 		kept := l.durations[max(0, len(l.durations)-usualProbes+1):]
-		l.durations = append(kept, a.took)
+		l.durations = append(kept, a.took+a.delay)
 	}
 
 	// A failure replaces the lateness, so that a restarted program returns with its first success.

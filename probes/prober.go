@@ -6,10 +6,22 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 )
 
-// stopGrace is how long a probe may take to return after its deadline. Its own result says more than ours.
-const stopGrace = 2 * stopwatchStep
+const (
+	// lookInterval separates two looks at a running probe.
+	lookInterval = 250 * time.Millisecond
+	// stopGrace is how long a probe may take to return after its deadline. Its own result says more than ours.
+	stopGrace = 2 * lookInterval
+
+	// minPause is the own delay between two looks from which the agent has paused, and was not only slow.
+	minPause = time.Second
+	// minFairTime is the least running time in which the agent can finish a probe of a prompt target.
+	minFairTime = time.Second
+	// maxExtraTime limits what one repetition adds to the timeout.
+	maxExtraTime = 10 * time.Second
+)
 
 // prober runs the probes of one check, one at a time. The probing goroutine owns it.
 //
@@ -24,15 +36,16 @@ type prober struct {
 
 	running  chan Result   // of the probe that has not returned yet, or nil
 	lastTook time.Duration // by the last successful probe
-	timedOut bool          // the last probe took all its time, while the agent ran
+	timedOut bool          // the last probe took all its time
 }
 
 // attempt is a probe with its result.
 type attempt struct {
 	Result
 	start  time.Time
-	took   time.Duration
-	paused bool // the agent did not run for a part of that time
+	took   time.Duration // while the agent ran
+	delay  time.Duration // the rest of its time; see [owndelay]
+	paused bool          // the agent has paused meanwhile
 
 	doubted *Result // the error reply because of which this probe ran, or nil
 }
@@ -58,15 +71,17 @@ func (p *prober) close() {
 // probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
 func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool) {
 	c := p.check
+	if !extra {
+		done := c.runner.restraint.await(ctx)
+		defer done()
+	}
+
 	release, ok := c.acquireSlot(ctx, extra)
 	if !ok {
 		return a, false
 	}
 
-	a = p.try(ctx)
-	if a.paused && a.Unanswered && ctx.Err() == nil {
-		a = p.try(ctx) // the deadline may have passed while the reply waited for this agent
-	}
+	a = p.tryFairly(ctx)
 	release()
 	if ctx.Err() != nil {
 		return a, false
@@ -80,31 +95,79 @@ func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool)
 	return a, true
 }
 
+// tryFairly runs a probe, and repeats it if the agent itself may have caused its failure.
+//
+// A starved agent may need longer than a timeout to send a request and to read the reply. So a timeout counts only if
+// the agent has run for twice the time that the target last needed. Otherwise the next probe gets more time, to
+// allow for the delay. A timeout that counted only running time would keep a hung instance for minutes.
+func (p *prober) tryFairly(ctx context.Context) attempt {
+	timeout, note := p.timeout(time.Now())
+	cause := fmt.Errorf("no answer within %v%s", timeout, note)
+	fairTime := min(timeout, max(minFairTime, 2*p.lastTook))
+
+	for first := true; ; first = false {
+		a := p.try(ctx, timeout, cause)
+		p.timedOut = a.Unanswered && a.took+a.delay >= timeout
+		if !a.Unanswered || ctx.Err() != nil {
+			return a
+		}
+
+		switch {
+		case first && a.paused: // the reply may have come long ago, or the target has given up on the agent
+		case p.timedOut && a.took < fairTime:
+			timeout += a.delayFor(fairTime)
+		default:
+			return a
+		}
+	}
+}
+
+// delayFor returns the delay to expect within a running time, if the agent stays as busy as in this attempt.
+func (a attempt) delayFor(running time.Duration) time.Duration {
+	const margin = 1.5
+
+	ratio := float64(a.delay) / float64(max(a.took, time.Millisecond))
+	return time.Duration(min(margin*ratio*float64(running), float64(maxExtraTime)))
+}
+
 // try runs a probe until it returns or its time is over.
-func (p *prober) try(ctx context.Context) attempt {
-	start := time.Now()
-	timeout, note := p.timeout(start)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
+func (p *prober) try(ctx context.Context, timeout time.Duration, cause error) attempt {
+	a := attempt{start: time.Now()}
+	watch := p.check.runner.cfg.OwnDelay.Stopwatch()
+
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, cause)
 	defer cancel()
 
-	watch := startStopwatch()
-	defer watch.stop()
-
-	res := p.result(ctx, watch)
-	a := attempt{Result: res, start: start, took: time.Since(start), paused: watch.sawPause()}
-	p.timedOut = a.took >= timeout && !a.paused
+	res := p.result(ctx, func() time.Duration { return a.measure(watch) })
+	a.Result = res
+	a.measure(watch)
 
 	return a
 }
 
-// result starts a probe as soon as the last one has ended, and waits for it.
-func (p *prober) result(ctx context.Context, watch *stopwatch) Result {
+// measure updates the times of a running attempt, and returns how long it has taken.
+func (a *attempt) measure(watch owndelay.Stopwatch) time.Duration {
+	took, delay := watch.Read()
+	if delay-a.delay >= minPause {
+		a.paused = true
+	}
+
+	a.took = took
+	a.delay = delay
+	return took
+}
+
+// result starts a probe as soon as the last one has ended, and waits for it. It calls measure at each look.
+func (p *prober) result(ctx context.Context, measure func() time.Duration) Result {
+	looks := time.NewTicker(lookInterval)
+	defer looks.Stop()
+
 	for p.running != nil {
 		select {
 		case <-p.running: // its result is outdated
 			p.running = nil
-		case <-watch.ticker.C:
-			watch.step()
+		case <-looks.C:
+			measure()
 		case <-ctx.Done():
 			return stuckResult(ctx)
 		}
@@ -124,10 +187,10 @@ func (p *prober) result(ctx context.Context, watch *stopwatch) Result {
 		case res := <-running:
 			p.running = nil
 			return res
-		case <-watch.ticker.C:
+		case <-looks.C:
 		}
 
-		waited := watch.step()
+		waited := measure()
 		switch {
 		case ctx.Err() == nil:
 			inTime = waited

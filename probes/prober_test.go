@@ -57,21 +57,3 @@ func TestAProbeThatCannotBeStopped(t *testing.T) {
 		}
 	})
 }
-
-func TestStopwatchLeavesOutAPause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		watch := startStopwatch()
-		defer watch.stop()
-
-		<-watch.ticker.C
-		if waited := watch.step(); waited != stopwatchStep || watch.sawPause() {
-			t.Errorf("before the pause: %v, paused: %v", waited, watch.sawPause())
-		}
-
-		advance(time.Minute) // nobody takes the ticks
-		<-watch.ticker.C
-		if waited := watch.step(); waited != 2*stopwatchStep || !watch.sawPause() {
-			t.Errorf("after the pause: %v, paused: %v", waited, watch.sawPause())
-		}
-	})
-}

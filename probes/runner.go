@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
@@ -71,8 +72,10 @@ type Config struct {
 	ReportInconclusive func(checkID, reason string)
 	// Journal keeps counters and deadlines across agent restarts. With nil, checks start from scratch.
 	Journal *restartstate.Journal
-	Logger  *slog.Logger
-	Metrics *metrics.Checks
+	// OwnDelay is left out of the time that targets take. It may be nil.
+	OwnDelay *owndelay.Meter
+	Logger   *slog.Logger
+	Metrics  *metrics.Checks
 }
 
 // Runner runs a set of checks. Its methods are safe for concurrent use.
@@ -83,6 +86,7 @@ type Runner struct {
 	slots      chan struct{} // one token per running probe
 	extraSlots chan struct{} // additional tokens for extra probes
 	fastSlots  chan struct{} // in place of slots, for fast checks
+	restraint  restraint     // of regular probes
 	held       *connBudget
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
@@ -108,6 +112,7 @@ func New(cfg Config) *Runner {
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
 	r.started = time.Now()
+	r.restraint = newRestraint(cfg.OwnDelay)
 
 	// A fast check that hangs takes a slot all the time, and one that waits for a slot notices nothing. So only the
 	// limit on open files bounds their slots: they get half of what held connections leave.
@@ -192,8 +197,8 @@ func (r *Runner) change(defs []catalog.CheckDefinition, last map[string]catalog.
 		}
 		r.checks[def.ID], started = c, append(started, c)
 	}
-	for _, c := range started {
-		c.startedWith = len(started) - 1
+	for i, c := range started {
+		c.place = batchPlace{index: i, size: len(started)}
 		r.wg.Go(func() { r.kinds[c.def.Kind()](c.ctx, c) })
 	}
 }

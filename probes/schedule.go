@@ -96,13 +96,14 @@ func (h *failureHistory) note(result catalog.Status, at time.Time, window time.D
 func newSchedule(c *check) *schedule {
 	interval, _ := c.def.Times()
 	s := &schedule{
-		check: c, pace: newPacer(max(interval, catalog.MinInterval), c.succeeded, c.startedWith),
+		check: c, pace: newPacer(max(interval, catalog.MinInterval), c.succeeded),
 		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(), backoff: initialRetry,
 		failures: failureHistory{succeeded: c.succeeded},
 	}
 	if !c.edited { // an edited check still has its old target's status, so probe it at once
 		s.due = s.soon()
 	}
+	s.due = s.due.Add(c.place.firstDelay(s.pace.interval))
 	s.timer = time.NewTimer(time.Until(s.due))
 	if c.current().unconfirmed() { // the first probe continues a gap, so it is no regular one
 		s.due = s.due.Add(s.pace.interval)
@@ -228,19 +229,12 @@ const initialRetry = time.Second
 type pacer struct {
 	interval time.Duration
 	retry    time.Duration // next retry delay; 0 once the check has succeeded
-	shift    time.Duration // subtracted once from the next interval
 }
 
-// newPacer returns a pacer for a check that started at the same time as startedWith other checks.
-func newPacer(interval time.Duration, succeeded bool, startedWith int) pacer {
+func newPacer(interval time.Duration, succeeded bool) pacer {
 	p := pacer{interval: interval}
 	if !succeeded {
 		p.retry = initialRetry
-	}
-	// The first probes of a large batch run together. The shift spreads later ones over the interval.
-	const few, apart = 100, 10 * time.Millisecond
-	if spread := min(interval, time.Duration(startedWith-few)*apart); spread > 0 {
-		p.shift = rand.N(spread)
 	}
 	return p
 }
@@ -256,9 +250,7 @@ func (p *pacer) nextDelay(result, status catalog.Status) time.Duration {
 		p.retry *= 2
 		return pause - rand.N(pause/8)
 	}
-	pause := p.interval - p.shift
-	p.shift = 0
-	return pause
+	return p.interval
 }
 
 // wakeBurst is how many wake-ups may cause probes in a row. After that, the limit is one per catalog.MinInterval. It is

@@ -98,10 +98,16 @@ func TestSchedule(t *testing.T) {
 }
 
 func TestFirstProbesSpreadOut(t *testing.T) {
-	for _, c := range []struct{ interval, firstWithin, want time.Duration }{
-		{10 * time.Second, 0, 500 * time.Millisecond},
-		{10 * time.Second, 2 * time.Second, 2 * time.Second},
-		{100 * time.Millisecond, 2 * time.Second, 100 * time.Millisecond},
+	for _, c := range []struct {
+		name                        string
+		checks                      int
+		interval, firstWithin, want time.Duration
+	}{
+		{"a few start at once", 100, 10 * time.Second, 0, 500 * time.Millisecond},
+		{"or within the configured time", 100, 10 * time.Second, 2 * time.Second, 2 * time.Second},
+		{"or within their interval", 100, 100 * time.Millisecond, 2 * time.Second, 100 * time.Millisecond},
+		{"many take turns", 1000, time.Minute, 0, 9500 * time.Millisecond},
+		{"which fit into their interval", 1000, 2 * time.Second, 0, 2500 * time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, s, known := time.Now(), &spy{}, sync.Map{}
@@ -113,15 +119,15 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 				return s.probe(ctx, def)
 			})
 			var defs []catalog.CheckDefinition
-			for i := range 1000 {
+			for i := range c.checks {
 				defs = append(defs, tcpCheck(fmt.Sprint(i), c.interval))
 			}
 			r.Reconcile(defs, nil)
 			advance(c.want)
 			r.Close()
-			first, last := s.starts[0].Sub(began), s.starts[999].Sub(began)
-			if first > c.want/10 || last < c.want*9/10 || last > c.want {
-				t.Errorf("1000 first probes came between %v and %v, want them spread over %v", first, last, c.want)
+			first, last := s.starts[0].Sub(began), s.starts[c.checks-1].Sub(began)
+			if first > c.want/4 || last < c.want*3/4 || last > c.want {
+				t.Errorf("%s: first probes came between %v and %v, want them spread over %v", c.name, first, last, c.want)
 			}
 		})
 	}

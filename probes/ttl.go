@@ -27,6 +27,9 @@ func runTTL(ctx context.Context, c *check) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+			if c.runner.cfg.OwnDelay.CatchUp(ctx) != nil {
+				return
+			}
 			timer.Reset(c.expire(time.Now()))
 		case <-c.resend:
 			c.resendTTL(time.Now())
