@@ -9,6 +9,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/testwait"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -19,11 +20,10 @@ func StartServer(t testing.TB, src resolve.Source, change func(*resolve.Config))
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
-	cfg.Limits.Queued = testwait.Timeout // a busy machine is no overload
 	if change != nil {
 		change(&cfg)
 	}
-	s, err := server.New(cfg, src, server.Deps{Deps: NewDeps()})
+	s, err := server.New(cfg, src, server.Deps{Deps: NewDeps(), OwnDelay: delaytest.Start(t).Meter})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -174,7 +174,7 @@ type Limits struct {
 	Conns        int           // connections; a new one evicts the longest idle one, or is closed if none is idle
 	ConnsPerHost int           // connections per client address (distant IPv6: per /64); more are closed at once
 	Pipeline     int           // concurrent queries per connection; more are not read yet
-	Queued       time.Duration // time that a query on the slow path may wait for a processor; then it gets SERVFAIL
+	Queued       time.Duration // time that a query in a long queue may wait for a processor; then it gets SERVFAIL
 	Idle         time.Duration // idle time after which a connection is closed (RFC 7766 section 6.2.3)
 	Read         time.Duration // time for a client to finish sending a query
 	Write        time.Duration // time for a client to read a reply

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/owndelay"
 	"muster/dns"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -24,9 +25,9 @@ func newCache(h *dns.Handler, udp bool, workers int) *dns.Cache {
 // missQueues has a queue for each lane. They share nothing, so a full one holds no other up.
 type missQueues [dns.Lanes]*missQueue
 
-func newMissQueues(l resolve.Limits) (queues missQueues) {
+func newMissQueues(l resolve.Limits, own *owndelay.Meter) (queues missQueues) {
 	for lane := range queues {
-		queues[lane] = newMissQueue(l)
+		queues[lane] = newMissQueue(l, own)
 	}
 	return queues
 }
@@ -46,16 +47,37 @@ func (queues *missQueues) enter(of dns.Miss) *miss {
 type missQueue struct {
 	slots   chan struct{}      // one token per query on the slow path
 	turns   chan time.Duration // the free turns, each with the time that it was used since it last yielded
-	maxWait time.Duration      // for a turn
+	maxWait time.Duration      // for a turn in a long queue
+	own     *owndelay.Meter
 }
 
-func newMissQueue(l resolve.Limits) *missQueue {
+func newMissQueue(l resolve.Limits, own *owndelay.Meter) *missQueue {
 	turns := cmp.Or(l.Resolving, max(1, runtime.GOMAXPROCS(0)/2)) // the other half is for cache hits and probes
-	q := &missQueue{slots: make(chan struct{}, l.InFlight), turns: make(chan time.Duration, turns), maxWait: l.Queued}
+	q := &missQueue{
+		slots: make(chan struct{}, l.InFlight), turns: make(chan time.Duration, turns), maxWait: l.Queued, own: own,
+	}
 	for range turns {
 		q.turns <- 0
 	}
 	return q
+}
+
+const (
+	// A queue is long when more than one in longShare of its slots are taken.
+	longShare = 32
+	// In a short queue, a query may wait shortFactor times as long. Its client has asked again by then.
+	shortFactor = 10
+)
+
+// patience returns how long a query that arrives now may wait for a turn.
+//
+// SERVFAIL helps only against a flood, in which all answers would come too late. A short queue is slow because one
+// thread has lost its processor. A resolver would wait seconds for the answer, but it passes SERVFAIL on at once.
+func (q *missQueue) patience() time.Duration {
+	if len(q.slots) > cap(q.slots)/longShare {
+		return q.maxWait
+	}
+	return shortFactor * q.maxWait
 }
 
 // miss is one query's place in a missQueue.
@@ -73,9 +95,13 @@ func (m *miss) awaitTurn() bool {
 	select {
 	case used = <-m.queue.turns: // the usual case needs no timer
 	default:
+		late := make(chan struct{})
+		stop := m.queue.own.AfterFunc(m.queue.patience(), func() { close(late) })
+		defer stop()
+
 		select {
 		case used = <-m.queue.turns:
-		case <-time.After(m.queue.maxWait):
+		case <-late:
 			return false
 		}
 	}

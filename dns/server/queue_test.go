@@ -10,12 +10,14 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
@@ -197,5 +199,53 @@ func TestFullLane(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The first query holds the only turn for a while, and the others wait.
+func TestOnlyALongQueueIsOverload(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		waiting     int
+		held, stall time.Duration
+		wantShed    int32
+	}{
+		{"a short queue waits", 60, 700 * time.Millisecond, 0, 0},
+		{"but not for ever", 60, 6 * time.Second, 0, 60},
+		{"a long one is cut short", 150, 700 * time.Millisecond, 0, 23},
+		{"unless the agent has stalled", 150, 6 * time.Second, 6 * time.Second, 0},
+	} {
+		src := &slow{Source: dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), time: c.held}
+		synctest.Test(t, func(t *testing.T) {
+			cfg := resolve.DefaultConfig()
+			cfg.Addrs = nil
+			cfg.Limits.Resolving = 1
+
+			agent := delaytest.Start(t)
+			s, err := server.New(cfg, src, server.Deps{Deps: dnstest.NewDeps(), OwnDelay: agent.Meter})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close()
+
+			var shed atomic.Int32
+			var clients sync.WaitGroup
+			query := dnstest.PackQueryWith(t, "web.service.consul. A", dnstest.ForSlowPath)
+			for range 1 + c.waiting {
+				clients.Go(func() {
+					if rcodeOver(connect(t, s, "127.0.0.1"), query) != "NOERROR" {
+						shed.Add(1)
+					}
+				})
+				synctest.Wait()
+				src.set(0)
+			}
+
+			agent.Stall(c.stall)
+			clients.Wait()
+			if shed.Load() != c.wantShed {
+				t.Errorf("%s: %d queries fail, want %d", c.name, shed.Load(), c.wantShed)
+			}
+		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 	"muster/dns"
@@ -70,6 +71,9 @@ type Deps struct {
 	// Links decide who may ask at Config.ContainerAddrs. Each call of [Server.Listen] lists them, if there are such
 	// addresses. It may be nil if there never are.
 	Links Links
+
+	// OwnDelay is left out of the time that queries wait in a queue. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 // binding holds the UDP and TCP sockets of one address.
@@ -113,7 +117,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
-		misses: newMissQueues(cfg.Limits), handOver: make(chan slowQuery), closing: make(chan struct{}),
+		misses: newMissQueues(cfg.Limits, deps.OwnDelay), handOver: make(chan slowQuery), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, maxHandshakes()),
 	}
 	s.caches = newTCPCaches(h)

@@ -11,6 +11,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/testhost"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
@@ -134,8 +135,8 @@ func newServer(t *testing.T, listen string) *server.Server {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	cfg.Limits.Queued = testwait.Timeout
-	s, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()})
+	deps := server.Deps{Deps: dnstest.NewDeps(), OwnDelay: delaytest.Start(t).Meter}
+	s, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}
