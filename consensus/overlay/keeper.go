@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
@@ -60,6 +61,9 @@ type Config struct {
 	Copy     Copy
 	Overlay  *state.Overlay // over the copy
 	Logger   *slog.Logger
+
+	// OwnDelay tells a stall of this agent from a silence of the servers. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 const (
@@ -69,8 +73,6 @@ const (
 	commitTime = 250 * time.Millisecond
 	// linger is how long facts are announced after the need has ended. Other agents may catch up later than this one.
 	linger = 10 * time.Second
-	// stallTime is the delay of a pass from which this agent counts as having stalled.
-	stallTime = 250 * time.Millisecond
 
 	// passGap is the least time between two passes. activeInterval is the most while DNS differs from the catalog or is
 	// about to, and staleInterval the most while the copy is stale.
@@ -88,13 +90,14 @@ type Keeper struct {
 	others *notices
 	hosts  *deadHosts
 
-	resumed     time.Time // when this agent started, or last continued after a stall
+	started     time.Time
 	request     request
 	neededSince time.Time // when the current or last need to announce began
 	neededUntil time.Time
 	notice      notice // what this agent announces
 	ownApplied  bool   // the overlay has the exclusions of own
 	savedAt     time.Time
+	lasting     lastingLog
 }
 
 // NewKeeper returns a Keeper that continues from its file. It does nothing else until Run.
@@ -110,14 +113,11 @@ func NewKeeper(cfg Config) *Keeper {
 // Run works until ctx ends. The store must hold all registrations by then, because a missing one counts as deregistered.
 func (k *Keeper) Run(ctx context.Context) {
 	defer k.save()
-	k.resumed = time.Now()
-	for due := k.resumed; ; {
+	k.started = time.Now()
+	for {
 		urgent, routine := k.cfg.Store.Unsynced()
 		began := time.Now()
-		if began.Sub(due) >= stallTime {
-			k.resumed = began
-		}
-		due = began.Add(max(k.pass(began), passGap))
+		due := began.Add(max(k.pass(began), passGap))
 		var committed <-chan struct{} // a commit ends this agent's own exclusions
 		if k.ownApplied {
 			committed = k.own.changed
@@ -150,8 +150,7 @@ func (k *Keeper) pass(now time.Time) (next time.Duration) {
 	othersChanged := k.others.update(snap, stale)
 	hostsChanged := k.hosts.update(snap, stale, now)
 
-	// After a start or a stall, the copy is old because this agent did not read its feed. That is no news for others.
-	cutOff := stale && now.Sub(k.resumed) >= staleAfter
+	cutOff := stale && k.waitedForFeed(age, now) >= staleAfter
 	asked := k.others.asked()
 	k.request.update(cutOff && snap.Index > 0, asked, k.hosts.alive, now) // an empty copy has nothing to take out
 	switch {
@@ -174,10 +173,18 @@ func (k *Keeper) pass(now time.Time) (next time.Duration) {
 		}
 		k.set(append(list, k.hosts.exclusions(list)...), now)
 	}
+	k.lasting.log(k.cfg.Logger, k.cfg.Overlay.Exclusions(), now)
 	if now.Sub(k.savedAt) >= time.Duration(len(k.own.instances))*saveTimePerInstance && k.save() {
 		k.savedAt = now
 	}
 	return k.nextPass(age, now)
+}
+
+// waitedForFeed returns the part of the copy's age in which this agent ran. After a start or a stall, the copy is old
+// because the agent did not read its feed. That is no news for others.
+func (k *Keeper) waitedForFeed(age time.Duration, now time.Time) time.Duration {
+	elapsed := min(age, now.Sub(k.started), owndelay.Window)
+	return elapsed - k.cfg.OwnDelay.Within(elapsed)
 }
 
 // nextPass returns how long only events can change the result of a pass.
@@ -185,7 +192,7 @@ func (k *Keeper) nextPass(age time.Duration, now time.Time) time.Duration {
 	next := staleInterval
 	if age < staleAfter {
 		next = staleAfter - age
-	} else if left := staleAfter - now.Sub(k.resumed); left > 0 {
+	} else if left := staleAfter - k.waitedForFeed(age, now); left > 0 {
 		next = min(next, left)
 	}
 	if len(k.cfg.Overlay.Exclusions()) > 0 || len(k.own.uncommitted) > 0 || len(k.hosts.gone) > 0 || age < staleAfter && k.others.haveFacts() {
@@ -245,10 +252,4 @@ func (k *Keeper) set(list []state.Exclusion, now time.Time) {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Tag, b.Tag))
 	})
 	k.cfg.Overlay.Set(list)
-	switch {
-	case len(before) == 0 && len(list) > 0:
-		k.cfg.Logger.Info("DNS leaves out instances whose failure the catalog here does not have yet", "node", list[0].Node, "instance", list[0].ID, "evidence", list[0].Evidence)
-	case len(before) > 0 && len(list) == 0:
-		k.cfg.Logger.Info("DNS follows the catalog alone again")
-	}
 }

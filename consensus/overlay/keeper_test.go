@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
@@ -381,12 +383,12 @@ func TestNoticeFormat(t *testing.T) {
 }
 
 // An agent asks only after it has run for a while with a stale copy.
-func TestOwnStallIsNoNews(t *testing.T) {
+func TestAStartIsNoNews(t *testing.T) {
 	p := newPool(t)
 	a := p.agents["a"]
 	a.do("fails", "")
 	a.commit()
-	a.stale, a.keeper.resumed = true, p.now
+	a.stale, a.keeper.started = true, p.now
 	p.wait(staleAfter)
 	a.do("quiet", "")
 	p.wait(time.Second)
@@ -457,4 +459,78 @@ func BenchmarkPass(b *testing.B) {
 			a.keeper.pass(p.now)
 		}
 	})
+}
+
+func TestOwnStallIsNoNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		process := delaytest.Start(t)
+		k := &Keeper{cfg: Config{OwnDelay: process.Meter}}
+
+		process.Stall(5 * time.Second)
+		if waited := k.waitedForFeed(5*time.Second, time.Now()); waited >= staleAfter {
+			t.Errorf("a stall counts as %v without a feed", waited)
+		}
+
+		time.Sleep(staleAfter)
+		if waited := k.waitedForFeed(5*time.Second+staleAfter, time.Now()); waited < staleAfter {
+			t.Errorf("the time after it counts as only %v", waited)
+		}
+	})
+}
+
+// 130 instances lose two tags each, and the first one also fails.
+func TestOverflowOfTags(t *testing.T) {
+	tags := []string{"v1", "blue"}
+
+	for _, c := range []struct {
+		name     string
+		rules    []catalog.TagRule
+		answered int
+	}{
+		{"ordinary tags cost no name", nil, 129},
+		{"roles fail the node", []catalog.TagRule{{Tag: "v1"}, {Tag: "blue"}}, 0},
+	} {
+		p := newPool(t)
+		p.index++
+		for _, o := range p.agents {
+			if _, err := o.copy.Apply(p.index, &command.SetLevel{Level: catalog.Level}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		a := p.agents["a"]
+		a.instances = nil
+		for n := range 130 {
+			a.instances = append(a.instances, &catalog.Instance{ID: fmt.Sprint(n), Name: "db", Tags: tags, TagRules: c.rules})
+		}
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "0", Status: catalog.Passing}}
+		a.commit()
+
+		for n, i := range a.instances {
+			a.instances[n] = &catalog.Instance{ID: i.ID, Name: "db", Tags: []string{"v2", "green"}}
+		}
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "0", Status: catalog.Critical}}
+		p.wait(time.Second)
+
+		if got := strings.Count(p.agents["b"].answers(), "a"); got != c.answered {
+			t.Errorf("%s: %d instances are answered, want %d", c.name, got, c.answered)
+		}
+	}
+}
+
+func TestOnlyLastingExclusionsAreLogged(t *testing.T) {
+	for lasts, want := range map[time.Duration]int{4 * time.Second: 0, time.Minute: 2} {
+		var log bytes.Buffer
+		p := newPool(t)
+		p.agents["b"].keeper.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+
+		p.agents["a"].do("fails", "")
+		p.wait(lasts)
+		p.agents["a"].commit()
+		p.wait(time.Second)
+
+		if got := strings.Count(log.String(), "\n"); got != want {
+			t.Errorf("a commit after %v gives %d lines, want %d", lasts, got, want)
+		}
+	}
 }

@@ -33,7 +33,8 @@ type ownFacts struct {
 // uncommitted is what the copy lacks about one instance.
 type uncommitted struct {
 	since      time.Time
-	facts      []fact
+	facts      []fact // those that an announcement must have
+	lostTags   []fact // about tags without a rule
 	exclusions []state.Exclusion
 }
 
@@ -181,13 +182,20 @@ func (o *ownFacts) compare(snap *state.Snapshot, ids []string, now time.Time) {
 		}
 		if row := snap.Instance(o.node, id); row != nil {
 			u.exclusions = exclusions(snap, []*catalog.Instance{row}, "This agent knows that", func(f fact) bool {
-				if o.holds(f) {
+				switch {
+				case !o.holds(f):
+					return false
+				case f.kind == untagged && !row.HasTagRule(f.tag):
+					u.lostTags = append(u.lostTags, f)
+				default:
 					u.facts = append(u.facts, f)
 				}
-				return o.holds(f)
+				return true
 			})
 		}
-		if o.uncommitted[id] = &u; len(u.facts) == 0 {
+
+		o.uncommitted[id] = &u
+		if len(u.facts) == 0 && len(u.lostTags) == 0 {
 			delete(o.uncommitted, id)
 		}
 	}
@@ -217,11 +225,16 @@ func (o *ownFacts) uncommittedFor(now time.Time) (longest time.Duration) {
 	return longest
 }
 
-// hashes returns the facts to announce, and never nil. The committed ones fill the room that is left. If the uncommitted
-// ones alone are too many, the whole node counts as failed: a full announcement must not bring an instance back.
+// hashes returns the facts to announce, and never nil. If the uncommitted ones are too many, the whole node counts as
+// failed: a full announcement must not bring an instance back.
+//
+// Lost ordinary tags only fill the room that is left, as committed facts do. A deployment may change the version tags of
+// all services of a host. An old tag that stays until the commit harms less than a host without any name.
 func (o *ownFacts) hashes() []uint32 {
 	facts := map[fact]bool{}
+	var lostTags []fact
 	for _, u := range o.uncommitted {
+		lostTags = append(lostTags, u.lostTags...)
 		for _, f := range u.facts {
 			facts[f] = true
 		}
@@ -229,8 +242,12 @@ func (o *ownFacts) hashes() []uint32 {
 	if len(facts) > maxFacts {
 		return []uint32{fact{kind: failed}.hash()}
 	}
+
+	slices.SortFunc(lostTags, compareFacts)
 	failures := slices.SortedFunc(maps.Keys(o.failures), compareFacts)
-	for _, f := range slices.Concat(failures, newestFirst(o.removals)) {
+	removals := newestFirst(o.removals)
+	gone := slices.DeleteFunc(slices.Clone(removals), func(f fact) bool { return f.kind == untagged })
+	for _, f := range slices.Concat(failures, gone, lostTags, removals) {
 		if o.holds(f) && len(facts) < maxFacts {
 			facts[f] = true
 		}
