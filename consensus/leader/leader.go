@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -56,6 +57,9 @@ type Config struct {
 	// InitialManagement returns the secret of the management token that the leader creates, or "". It is nil if ACLs
 	// are off.
 	InitialManagement func() string
+
+	// OwnDelay is left out of the time that members take to answer. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 // Cluster is the membership of this datacenter.

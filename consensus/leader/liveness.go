@@ -13,7 +13,9 @@ import (
 
 // newMonitor returns the monitor that decides which members are alive.
 func newMonitor(c Config) *liveness.Monitor {
-	return liveness.NewMonitor(liveness.Config{Self: c.Node, Cluster: monitored{c}, Gossip: c.Gossip, Logger: c.Logger})
+	return liveness.NewMonitor(liveness.Config{
+		Self: c.Node, Cluster: monitored{c}, Gossip: c.Gossip, OwnDelay: c.OwnDelay, Logger: c.Logger,
+	})
 }
 
 // monitored is the cluster as the monitor reads it.
@@ -34,7 +36,7 @@ func (c monitored) Members() (out []liveness.Member, changed <-chan struct{}) {
 			continue
 		}
 		is := liveness.Member{
-			Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server,
+			Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Port: m.Port, Server: m.Server,
 			Witness: m.CanWitness(), Dead: m.Status == gossip.Failed, NoServer: m.Tags[TagNoServer] == "1",
 		}
 		if m.Server && m.Announces {

@@ -12,12 +12,16 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/state"
 )
 
 // SessionClock ends sessions that are not renewed, while this server leads. A new leader does not know earlier
 // renewals, so every session gets its full time again.
 type SessionClock struct {
+	// OwnDelay lets renewals that have waited for this server count. It may be nil. Set it before the first term.
+	OwnDelay *owndelay.Meter
+
 	applier  applier
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
@@ -54,6 +58,10 @@ func (c *SessionClock) run(ctx context.Context) {
 }
 
 func (c *SessionClock) pass(ctx context.Context) outcome {
+	if err := c.OwnDelay.CatchUp(ctx); err != nil {
+		return outcome{err: err}
+	}
+
 	snap := c.snapshot()
 	_, sessions := snap.Sessions()
 	commands, next := c.due(snap, time.Now())

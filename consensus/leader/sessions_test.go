@@ -12,13 +12,16 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/pkg/owndelay"
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
 )
 
 // clockRig is a state with the session clocks running, in virtual time.
 type clockRig struct {
-	silentSince time.Time // what the monitor reports for every node; set it before elect
+	silentSince time.Time       // what the monitor reports for every node; set it before elect
+	ownDelay    *owndelay.Meter // set it before elect
 	*testing.T
 	raft *fakeLog
 	stop func() // ends the current term
@@ -59,6 +62,7 @@ func inTerm(t *testing.T, test func(r *clockRig)) {
 func (r *clockRig) elect() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &SessionClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: slog.New(slog.DiscardHandler)}
+	c.OwnDelay = r.ownDelay
 	done := make(chan struct{})
 	delays := &delayClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: c.log}
 	grace := &graceClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: c.log, grace: func() time.Duration { return nodeGrace }}
@@ -490,4 +494,22 @@ func TestGapOfADeadAgent(t *testing.T) {
 			t.Errorf("with a %s check, %d sessions end", status, len(over))
 		}
 	}
+}
+
+func TestARenewalThatWaitedForTheServerCounts(t *testing.T) {
+	inTerm(t, func(r *clockRig) {
+		server := delaytest.Start(r.T)
+		r.stop()
+		r.ownDelay = server.Meter
+		r.elect()
+		r.open("renewed", 10*time.Second, 0)
+		r.open("abandoned", 10*time.Second, 0)
+
+		server.Stall(time.Minute)
+		if err := r.now.Renew("renewed"); err != nil {
+			r.Errorf("the renewal after the stall: %v", err)
+		}
+
+		r.between("the other session ends", r.endsIn("abandoned", time.Minute), time.Second/2, 2*time.Second)
+	})
 }

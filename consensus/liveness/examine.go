@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/state"
 )
 
-// An examination runs in steps, and not until a deadline. So a pause of this process takes no time from the member.
+// An examination runs in steps of running time. So the own delay of this process takes no time from the member.
 const (
 	step = 100 * time.Millisecond
 	// minSteps is the length of an examination whose witnesses report in time, and maxSteps that of any other.
@@ -22,7 +23,7 @@ const (
 	maxSteps = minSteps + 10
 
 	witnessCount = 3 // asked at a time
-	portCount    = 3 // tried at a time
+	portCount    = 3 // of instances, tried at a time
 	portTimeout  = 4 * step
 )
 
@@ -43,6 +44,7 @@ type examination struct {
 	catalog *state.Snapshot
 	// witnesses returns the members that may be asked now. It is nil if only the examiner tries.
 	witnesses func() []string
+	own       *owndelay.Meter
 	work      *sync.WaitGroup
 }
 
@@ -58,10 +60,8 @@ func (x *examination) run(ctx context.Context) Finding {
 	var confirmed, serving atomic.Bool
 	asked := 0
 	for n := 1; n <= maxSteps; n++ {
-		select {
-		case <-ctx.Done():
+		if x.own.Sleep(ctx, step) != nil {
 			return NoFinding
-		case <-time.After(step):
 		}
 		if x.witnesses == nil {
 			continue
@@ -119,9 +119,17 @@ func (x *examination) pickWitnesses() []string {
 	return drawn[:min(len(drawn), witnessCount)]
 }
 
-// ports returns a few ports of the member's passing instances. They are all at the member's own address, so a
+// ports returns the ports that show whether the member's host still runs.
+//
+// The kernel accepts connections for a frozen agent. Its gossip port may be the only one that a firewall lets the leader
+// reach, and it also speaks for instances at the addresses of containers. A crashed agent has only its instances' ports.
+func (x *examination) ports() []netip.AddrPort {
+	return append(x.instancePorts(), netip.AddrPortFrom(x.member.Addr, x.member.Port))
+}
+
+// instancePorts returns a few ports of the member's passing instances. They are all at the member's own address, so a
 // registration cannot make the leader connect to another host.
-func (x *examination) ports() (ports []netip.AddrPort) {
+func (x *examination) instancePorts() (ports []netip.AddrPort) {
 	for _, i := range x.catalog.InstancesOn(x.member.Name) {
 		at := netip.AddrPortFrom(x.member.Addr, uint16(i.Port))
 		if i.Port == 0 || i.ID == catalog.ServersService || i.Address != "" && i.Address != x.member.Addr.String() || slices.Contains(ports, at) {

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/state"
 )
 
@@ -41,7 +42,9 @@ func (n network) AskWitness(ctx context.Context, witness, _ string, overTCP bool
 	return false, false
 }
 
-func (n network) Accepts(at netip.AddrPort, _ time.Duration) bool { return at.Port() == n.open }
+func (n network) Accepts(at netip.AddrPort, _ time.Duration) bool {
+	return n.open != 0 && at.Port() == n.open
+}
 
 // examined returns an examination of the node "n" at 10.0.0.1.
 func examined(t *testing.T, witnesses ...string) *examination {
@@ -68,7 +71,7 @@ func examined(t *testing.T, witnesses ...string) *examination {
 		}
 	}
 	return &examination{
-		member: Member{Name: "n", Addr: netip.MustParseAddr("10.0.0.1")}, catalog: s.Snapshot(),
+		member: Member{Name: "n", Addr: netip.MustParseAddr("10.0.0.1"), Port: 8301}, catalog: s.Snapshot(),
 		witnesses: func() []string { return witnesses }, work: new(sync.WaitGroup),
 	}
 }
@@ -87,6 +90,7 @@ func TestExamination(t *testing.T) {
 		{"no witness answers", network{witnesses: map[string]string{"a": ""}}, Unconfirmed, 1600 * ms},
 		{"UDP is blocked", network{witnesses: map[string]string{"a": "fails over TCP"}}, Unreachable, 1100 * ms},
 		{"an instance accepts", network{open: 80}, Serving, 600 * ms},
+		{"a frozen agent's own port accepts", network{open: 8301}, Serving, 600 * ms},
 		{"only one that was critical", network{open: 1}, Unreachable, 600 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -106,10 +110,31 @@ func TestExamination(t *testing.T) {
 
 func TestPortsAndWitnesses(t *testing.T) {
 	x := examined(t, "near0", "far0", "near1", "far1", "near2", "far2", "near3")
-	if got := x.ports(); !slices.Equal(got, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:80")}) {
+	if got := x.instancePorts(); !slices.Equal(got, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.1:80")}) {
 		t.Errorf("ports %v", got)
 	}
 	if got := slices.Sorted(slices.Values(x.pickWitnesses())); !slices.Equal(got, []string{"far0", "far1", "far2"}) {
 		t.Errorf("witnesses %v", got)
 	}
+}
+
+func TestAnExaminationWaitsForItsLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := delaytest.Start(t)
+		x := examined(t)
+		x.prober = network{}
+		x.own = leader.Meter
+
+		found := make(chan Finding, 1)
+		x.work.Go(func() { found <- x.run(t.Context()) })
+		leader.Stall(5 * time.Second)
+		if len(found) > 0 {
+			t.Error("the examination has ended during the stall")
+		}
+
+		x.work.Wait()
+		if got := <-found; got != Unreachable {
+			t.Errorf("afterwards the finding is %d", got)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
@@ -21,6 +22,7 @@ type Member struct {
 	Name, ID string
 	Run      uint64
 	Addr     netip.Addr
+	Port     uint16 // for gossip
 	Server   bool
 	// Reports is the server port of a server that reports its leases, and otherwise empty.
 	Reports  string
@@ -54,6 +56,9 @@ type Config struct {
 	Cluster Cluster
 	Gossip  Gossip
 	Logger  *slog.Logger
+
+	// OwnDelay is left out of the time that members take to answer. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 // Monitor collects evidence about all members and calls [Decide]. Its methods are safe for concurrent use.
@@ -77,6 +82,7 @@ type node struct {
 	holders  [2]Holder
 
 	examining bool
+	examined  time.Time // when its last examination ended
 	nextExam  time.Time
 	// nextReconnect and reconnects pace the calls of Gossip.Reconnect.
 	nextReconnect time.Time
@@ -281,6 +287,7 @@ func (m *Monitor) pass(ctx context.Context, work *sync.WaitGroup, now time.Time)
 	next = m.updateLeases(now)
 	nodes, evidence := make([]*node, 0, len(m.nodes)), make([]Evidence, 0, len(m.nodes))
 	for _, n := range m.nodes {
+		n.ageFinding(now)
 		nodes, evidence = append(nodes, n), append(evidence, n.evidence)
 	}
 	verdicts, pause := Decide(evidence, m.pause, m.cfg.Cluster.Limits(), now)
@@ -308,6 +315,19 @@ func (m *Monitor) pass(ctx context.Context, work *sync.WaitGroup, now time.Time)
 		m.examine(ctx, work, n, !pause.holds(now))
 	}
 	return next
+}
+
+// findingTime is how long a finding can fail a node. It is less than recoveryTime, so that none outlives a pause.
+const findingTime = 2 * time.Second
+
+// ageFinding lowers an old finding to Unconfirmed, so that a verdict that has waited needs a new examination.
+//
+// After a stall of the only server, all clients are silent and none can be a witness. Hundreds are found unreachable, and
+// the pause saves them. But it ends soon after the first clients are back, and long before all are examined again.
+func (n *node) ageFinding(now time.Time) {
+	if n.evidence.Finding >= Serving && now.Sub(n.examined) > findingTime {
+		n.evidence.Finding = Unconfirmed
+	}
 }
 
 // updateLeases notes which nodes hold a lease. It returns when the first report ends.
@@ -385,7 +405,9 @@ func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, wi
 	}
 	n.examining = true
 	m.examinations++
-	x := &examination{prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Cluster.Snapshot(), work: work}
+	x := &examination{
+		prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Cluster.Snapshot(), own: m.cfg.OwnDelay, work: work,
+	}
 	if withWitnesses {
 		x.witnesses = func() []string { return *m.witnesses.Load() }
 	}
@@ -409,6 +431,7 @@ func (m *Monitor) recordFinding(n *node, finding Finding) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	n.examined = now
 	switch n.examining, n.evidence.Finding = false, finding; {
 	case finding == NoFinding:
 		n.evidence.Reached, n.nextExam = now, now.Add(leaseTime/2)

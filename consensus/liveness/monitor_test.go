@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -129,5 +133,71 @@ func TestWhatANewLeaderContinuesFrom(t *testing.T) {
 		if got := recordedState(s.Snapshot(), tc.member); got != tc.want {
 			t.Errorf("%s: the state is %d, want %d", name, got, tc.want)
 		}
+	}
+}
+
+// returningCluster has one server, whose clients are all silent from gone to back. From then on the living ones answer
+// pings, and renew their leases one by one.
+type returningCluster struct {
+	silentCluster
+	gone, back time.Time
+	living     int // the first clients
+	failed     sync.Map
+}
+
+func (c *returningCluster) Members() ([]Member, <-chan struct{}) {
+	all, _ := c.silentCluster.Members()
+	return append(all, Member{Name: "server", ID: "leader", Server: true, Reports: "server:8300"}), nil
+}
+
+func (c *returningCluster) Reach(ctx context.Context, name string) bool {
+	if n, _ := strconv.Atoi(strings.TrimPrefix(name, "host")); n >= c.living {
+		return c.network.Reach(ctx, name)
+	}
+	return wait.Sleep(ctx, max(2*step, time.Until(c.back))) == nil
+}
+
+func (c *returningCluster) Leases(ctx context.Context, _ Member, _ uint64) (Leases, error) {
+	err := wait.Sleep(ctx, 40*ms)
+
+	leased := min(c.living, int(time.Since(c.back)/(8*ms)))
+	if time.Now().Before(c.gone) {
+		leased = c.clients
+	}
+
+	var holders []Holder
+	for n := range leased {
+		holders = append(holders, holderWithoutAddress(fmt.Sprint("host", n)))
+	}
+	slices.Sort(holders)
+
+	return Leases{Version: uint64(len(holders) + 1), Holders: holders}, err
+}
+
+func (*returningCluster) Limits() Limits {
+	return Limits{Silence: DefaultSilence, CutOff: 30 * time.Second}
+}
+
+func (c *returningCluster) DeclareFailed(name string, _ uint64) { c.failed.Store(name, true) }
+
+func TestOnlyDeadHostsFailAfterAPause(t *testing.T) {
+	for _, row := range []struct{ clients, dead int }{{10, 1}, {700, 0}, {1700, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &returningCluster{gone: time.Now().Add(time.Second), living: row.clients - row.dead}
+			c.back = c.gone.Add(time.Second)
+			c.clients = row.clients
+
+			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+			defer cancel()
+			NewMonitor(Config{Self: "leader", Cluster: c, Gossip: c, Logger: slog.New(slog.DiscardHandler)}).Run(ctx)
+
+			failed := 0
+			for range c.failed.Range {
+				failed++
+			}
+			if failed != row.dead {
+				t.Errorf("%d of %d hosts fail, and %d are dead", failed, row.clients, row.dead)
+			}
+		})
 	}
 }

@@ -34,8 +34,8 @@ type Finding int
 const (
 	NoFinding   Finding = iota // the agent was reached since, or no examination has ended
 	Unconfirmed                // no witness reported, so the examiner may be the one that is cut off
-	Serving                    // a witness failed too, but an instance on the node accepts connections
-	Unreachable                // a witness failed too, or there is none, and no instance accepts connections
+	Serving                    // a witness failed too, but the port of the agent or of an instance accepts connections
+	Unreachable                // a witness failed too, or there is none, and no such port accepts connections
 )
 
 // Evidence is what is known about one node.
@@ -73,7 +73,7 @@ func (e *Evidence) isGone() bool {
 type Limits struct {
 	// Silence is how long an agent may stay silent after its lease has ended.
 	Silence time.Duration
-	// Serving is how much longer it may stay silent while its instances accept connections.
+	// Serving is how much longer it may stay silent while its port or its instances accept connections.
 	Serving time.Duration
 	// CutOff is how long verdicts wait while nearly all clients are silent. 0 turns that off.
 	CutOff time.Duration
