@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
 	"muster/metrics"
@@ -53,6 +54,9 @@ type Config struct {
 	// HeartbeatTimeout is how long a follower waits for its leader before it starts an election. A lower value detects
 	// a dead leader sooner, and replaces a slow one more often. The default is 600 ms.
 	HeartbeatTimeout time.Duration
+	// LeastHeartbeatTimeout is the lowest HeartbeatTimeout that another server may have. It limits the lease for reads.
+	// The default is HeartbeatTimeout.
+	LeastHeartbeatTimeout time.Duration
 	// DiskTimeout is how long a write of the log, term or vote may take before the replica disconnects from its peers,
 	// so that another server can take over. It reconnects when the write returns. A lower value detects a hung disk
 	// sooner, and mistakes a slow one for hung more often. The limit grows for a consistently slow disk. The default is
@@ -71,6 +75,9 @@ type Config struct {
 	// after the previous snapshot are always kept, so that the server can start from it if the newest one is damaged.
 	// The default is 10240.
 	TrailingLogs uint64
+
+	// OwnDelay is left out of the time that the disk takes. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -98,6 +105,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.HeartbeatTimeout <= 0 {
 		c.HeartbeatTimeout = 600 * time.Millisecond
 	}
+	if c.LeastHeartbeatTimeout <= 0 {
+		c.LeastHeartbeatTimeout = c.HeartbeatTimeout
+	}
 	if c.DiskTimeout <= 0 {
 		c.DiskTimeout = 1500 * time.Millisecond
 	}
@@ -121,7 +131,7 @@ func (c Config) withDefaults() (Config, error) {
 
 // lease returns how long no other leader can be elected after this one sent a message that a quorum answered. A
 // follower waits a heartbeat timeout before it gives up on its leader. The remaining fifth allows for clock drift.
-func (c Config) lease() time.Duration { return c.HeartbeatTimeout * 4 / 5 }
+func (c Config) lease() time.Duration { return c.LeastHeartbeatTimeout * 4 / 5 }
 
 // commitTimeout is how often, at most, an idle leader sends each follower an empty request besides its heartbeats. It
 // is twice raft's default, to save CPU time. Followers do not wait for it to learn of a commit; see package raftnet.

@@ -88,8 +88,9 @@ const (
 )
 
 // SlowDisk returns the typical time of a log, term or vote write if the disk is slow, and 0 otherwise.
+// A starved server cannot tell.
 func (r *Replica) SlowDisk() time.Duration {
-	if took := r.watchdog.WriteTime(); took >= slowWrite {
+	if took := r.watchdog.WriteTime(); took >= slowWrite && !r.cfg.OwnDelay.Starved() {
 		return took.Round(time.Millisecond)
 	}
 	return 0

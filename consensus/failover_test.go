@@ -368,3 +368,26 @@ func TestLeaderDeathIsLoggedOnce(t *testing.T) {
 		}
 	})
 }
+
+// The followers have the timeout of 0.4.0, so they elect while the leader that is cut off still thinks that it leads.
+func TestAPatientLeaderAnswersNoReadAfterItsSuccessorWrites(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, func(cfg *Config) {
+			cfg.LeastHeartbeatTimeout = 600 * time.Millisecond
+			if cfg.ID == id(0) { // the first leader of a new cluster
+				cfg.HeartbeatTimeout = 1200 * time.Millisecond
+			}
+		})
+		patient := c.members[0]
+		if c.leader() != patient {
+			t.Fatal("another server leads")
+		}
+
+		c.isolate(patient, true)
+		c.put([]*member{patient}, "new")
+
+		if _, err := patient.Read(testwait.Context(t), catalog.Default); err == nil {
+			t.Error("the former leader answers a read")
+		}
+	})
+}

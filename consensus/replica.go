@@ -123,6 +123,7 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 			return recoverCluster(cfg, b)
 		},
 		OnError:     r.onWriteError,
+		OwnDelay:    cfg.OwnDelay,
 		OnStall:     r.onDiskStall,
 		OnVote:      r.updateElectionTimeout,
 		Replicating: r.hasFollowers,

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -49,6 +50,7 @@ type Registry struct {
 
 	datacenter string
 	maxNames   int
+	ownDelay   func() time.Duration
 }
 
 // Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
@@ -90,13 +92,14 @@ func New(build Build) *Registry {
 
 		datacenter: build.Datacenter,
 		maxNames:   DefaultMaxNames,
+		ownDelay:   func() time.Duration { return 0 },
 	}
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_build_info",
 		Help: "Always 1; the labels say what is running.",
 	}, []string{"version", "revision", "go_version"})
 	info.WithLabelValues(build.Version, build.Revision, build.GoVersion).Set(1)
-	reg.MustRegister(info, collectors.NewGoCollector(),
+	reg.MustRegister(info, r.newOwnDelay(), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }

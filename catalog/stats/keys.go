@@ -28,6 +28,8 @@ const (
 	MaxProcs   Int      = "runtime.max_procs"
 	Goroutines Int      = "runtime.goroutines"
 	Uptime     Duration = "runtime.uptime"
+	OwnDelay   Duration = "runtime.own_delay" // within the last 30 s
+	Starved    Flag     = "runtime.starved"
 )
 
 // The agent's place in the cluster. The group has the name that Consul's tools expect.

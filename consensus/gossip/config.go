@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/sockets"
 	"muster/metrics"
 )
@@ -70,6 +71,9 @@ type Config struct {
 	Transport Transport           // nil means sockets on Bind; the pool owns it once New succeeds
 	Logger    *slog.Logger        // may be nil
 	Metrics   *metrics.GossipPool // may be nil
+
+	// OwnDelay tells a slow network from a starved agent. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 // check applies defaults and validates the config. Keys are checked later, after the keyring file is read.

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/throttle"
 )
 
@@ -108,7 +109,8 @@ const (
 
 // libraryLog passes memberlist's log lines on by their level prefix. It draws no conclusions from their text.
 type libraryLog struct {
-	to *asyncLog
+	to  *asyncLog
+	own *owndelay.Meter
 
 	mu      sync.Mutex
 	streaks map[string]streak // by lineKind
@@ -120,8 +122,8 @@ type streak struct {
 	count       int
 }
 
-func newLibraryLogger(to *asyncLog) *log.Logger {
-	return log.New(&libraryLog{to: to, streaks: map[string]streak{}}, "", 0)
+func newLibraryLogger(to *asyncLog, own *owndelay.Meter) *log.Logger {
+	return log.New(&libraryLog{to: to, own: own, streaks: map[string]streak{}}, "", 0)
 }
 
 // Write implements io.Writer. Each call has one line of the form "[LEVEL] memberlist: text".
@@ -135,7 +137,8 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 	case "[INFO]":
 		l.to.log(slog.LevelDebug, "gossip", "event", text)
 	case "[WARN]", "[ERR]", "[ERROR]":
-		if kind := lineKind(text); l.persists(kind) {
+		// memberlist blames the network for every timeout. A starved agent has a warning of its own.
+		if kind := lineKind(text); !l.own.Starved() && l.persists(kind) {
 			l.to.throttled(kind, slog.LevelWarn, "gossip trouble", "reason", text)
 		} else {
 			l.to.log(slog.LevelDebug, "gossip", "event", text)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/catalog/pkg/owndelay/delaytest"
 )
 
 func TestLibraryLog(t *testing.T) {
@@ -19,7 +21,7 @@ func TestLibraryLog(t *testing.T) {
 		var j logBuffer
 		r := newAsyncLog(slog.New(slog.NewTextHandler(&j, &slog.HandlerOptions{Level: slog.LevelDebug - 4})))
 		go r.run()
-		newLibraryLogger(r).Print(tc.line)
+		newLibraryLogger(r, nil).Print(tc.line)
 		r.close()
 		if got := strings.Join(j.lines(), ""); !strings.Contains(got, tc.want) {
 			t.Errorf("%s\nis %q, want %q", tc.line, got, tc.want)
@@ -44,7 +46,7 @@ func TestPersistentLibraryWarning(t *testing.T) {
 			var j logBuffer
 			r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
 			go r.run()
-			log := newLibraryLogger(r)
+			log := newLibraryLogger(r, nil)
 			for i := range tc.count {
 				log.Printf("[WARN] memberlist: something is wrong with member n%d", i)
 				time.Sleep(tc.interval)
@@ -100,5 +102,41 @@ func TestDroppedLogLines(t *testing.T) {
 	r.close()
 	if len(j.lines("msg=line")) != 256 || len(j.lines("were lost", "lines=44")) != 1 {
 		t.Errorf("%d lines, %v", len(j.lines()), j.lines("lost"))
+	}
+}
+
+func TestAStarvedAgentBlamesNoNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var j logBuffer
+		r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
+		go r.run()
+
+		agent := delaytest.Start(t)
+		log := newLibraryLogger(r, agent.Meter)
+		for range 60 {
+			log.Print("[WARN] memberlist: UDP probes failed")
+			agent.Stall(time.Second)
+		}
+
+		r.close()
+		if lines := j.lines("gossip trouble"); len(lines) > 0 {
+			t.Errorf("logged %v", lines)
+		}
+	})
+}
+
+func TestOnlyAFailureOfAKnownMemberIsLogged(t *testing.T) {
+	var j logBuffer
+	r := newAsyncLog(slog.New(slog.NewTextHandler(&j, nil)))
+	go r.run()
+
+	table := newMemberTable("self", retention{72 * time.Hour, 24 * time.Hour}, r, nil)
+	table.merge([]tombstone{{Name: "old", Addr: at1, Meta: meta{ID: "i", Run: 1}, Age: time.Hour}})
+	table.markAlive("known", at2, meta{ID: "j", Run: 1})
+	table.markDead("known")
+
+	r.close()
+	if len(j.lines("member=old")) != 0 || len(j.lines("member failed", "member=known")) != 1 {
+		t.Errorf("logged %v", j.lines())
 	}
 }

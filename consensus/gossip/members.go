@@ -159,6 +159,8 @@ func (t *memberTable) logTransition(e *entry, was Status) {
 	switch {
 	case e.Name == t.self:
 		return
+	case was == "" && (e.Status == Failed || e.Status == Left): // a new host hears of all that went in the last days
+		t.log.log(slog.LevelDebug, "member was gone before this agent knew it", args...)
 	case e.Status == Alive && was == Leaving:
 		t.log.log(slog.LevelInfo, "member is not leaving after all", args...)
 	case e.Status == Alive:

@@ -204,7 +204,7 @@ func (p *Pool) memberlistConfig(transport Transport) *memberlist.Config {
 	c.Name, c.Transport = p.cfg.Name, transport
 	c.BindAddr, c.BindPort = p.bound.Addr().String(), int(p.bound.Port())
 	c.AdvertiseAddr, c.AdvertisePort = advertised(p.addr), int(p.addr.Port())
-	c.Logger = newLibraryLogger(p.log)
+	c.Logger = newLibraryLogger(p.log, p.cfg.OwnDelay)
 	c.EnableCompression = false // it allocates 64 KiB of tables per packet, and packets are small
 	c.DeadNodeReclaimTime = time.Nanosecond
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, Protocol, Protocol

@@ -236,8 +236,11 @@ func (g *pinger) serve(q pingRequest) {
 			m.Addr, m.Port = q.Target.Addr(), q.Target.Port()
 		}
 		g.limited(g.witnessing, func() {
-			ctx, cancel := context.WithTimeout(g.ctx, witnessTime)
+			ctx, cancel := context.WithCancel(g.ctx)
 			defer cancel()
+			stop := g.cfg.OwnDelay.AfterFunc(witnessTime, cancel)
+			defer stop()
+
 			if reached := g.reach(ctx, m); g.ctx.Err() == nil {
 				reply(reached)
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+	"muster/catalog/pkg/owndelay"
 )
 
 // Config configures a Store. The callbacks run on raft's goroutines and must not wait for raft.
@@ -51,6 +52,9 @@ type Config struct {
 	Replicating func() bool
 	// Restoring reports whether a user's restore is in progress.
 	Restoring func() bool
+
+	// OwnDelay is left out of the time that writes take. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 // Store is raft's log store and stable store. It is safe for concurrent use.
@@ -80,7 +84,8 @@ type Store struct {
 
 // Open locks the directory, then opens and verifies its files.
 func Open(cfg Config) (_ *Store, err error) {
-	s := &Store{cfg: cfg, watchdog: newWatchdog(cfg.DiskTimeout, cfg.OnStall), grown: make(chan struct{}, 1)}
+	watchdog := newWatchdog(cfg.DiskTimeout, cfg.OwnDelay, cfg.OnStall)
+	s := &Store{cfg: cfg, watchdog: watchdog, grown: make(chan struct{}, 1)}
 	s.writer = newAsyncWriter(s.appendSync, cfg.Replicating)
 	if cfg.Dir != "" {
 		if err := disk.PrivateDir(cfg.Dir); err != nil {

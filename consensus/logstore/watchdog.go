@@ -5,12 +5,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/catalog/pkg/owndelay"
 )
 
 // Watchdog detects writes that hang instead of failing. Raft sends heartbeats from goroutines that do not touch the
 // disk, so a leader with a hung disk would otherwise never be replaced.
 type Watchdog struct {
 	minTimeout time.Duration      // the timeout for a fast disk
+	own        *owndelay.Meter    // a write that waits for the CPU says nothing about the disk
 	median     atomic.Int64       // see WriteTime
 	onChange   func(stalled bool) // called in order, with mu held
 	down       atomic.Bool        // a write is overdue
@@ -22,8 +25,8 @@ type Watchdog struct {
 	times   []time.Duration // durations of the latest writes, oldest first
 }
 
-func newWatchdog(limit time.Duration, onChange func(bool)) *Watchdog {
-	return &Watchdog{minTimeout: limit, onChange: onChange, signal: make(chan struct{})}
+func newWatchdog(limit time.Duration, own *owndelay.Meter, onChange func(bool)) *Watchdog {
+	return &Watchdog{minTimeout: limit, own: own, onChange: onChange, signal: make(chan struct{})}
 }
 
 const (
@@ -43,11 +46,11 @@ func (w *Watchdog) Timeout() time.Duration {
 
 // measure is like watch, and also records the duration. It is for writes that sync.
 func (w *Watchdog) measure(write func() error) error {
-	start := time.Now()
+	clock := w.own.Stopwatch()
 	err := w.watch(write)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.times = append(w.times[max(0, len(w.times)+1-measuredWrites):], time.Since(start))
+	w.times = append(w.times[max(0, len(w.times)+1-measuredWrites):], clock.Ran())
 	if len(w.times) > 1 {
 		w.median.Store(int64(slices.Sorted(slices.Values(w.times))[(len(w.times)-1)/2]))
 	}
@@ -57,7 +60,7 @@ func (w *Watchdog) measure(write func() error) error {
 // watch runs write, and counts the disk as stalled from the timeout until write returns.
 func (w *Watchdog) watch(write func() error) error {
 	var done, late bool // guarded by mu
-	alarm := time.AfterFunc(w.Timeout(), func() {
+	stopAlarm := w.own.AfterFunc(w.Timeout(), func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if !done {
@@ -66,7 +69,7 @@ func (w *Watchdog) watch(write func() error) error {
 		}
 	})
 	err := write()
-	if !alarm.Stop() {
+	if !stopAlarm() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		done = true

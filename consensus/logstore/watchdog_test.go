@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/catalog/pkg/owndelay/delaytest"
 )
 
 func TestWatchdog(t *testing.T) {
@@ -27,7 +29,7 @@ func TestWatchdog(t *testing.T) {
 				began := time.Now()
 				var transitions []time.Duration
 				var w *Watchdog
-				w = newWatchdog(100, func(stalled bool) {
+				w = newWatchdog(100, nil, func(stalled bool) {
 					if stalled != (len(transitions)%2 == 0) || w.Stalled() != stalled {
 						t.Errorf("transition %d is %v", len(transitions), stalled)
 					}
@@ -54,7 +56,7 @@ func TestWatchdog(t *testing.T) {
 
 func TestStallSignal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWatchdog(100, func(bool) {})
+		w := newWatchdog(100, nil, func(bool) {})
 		notified := func() bool {
 			select {
 			case <-w.StallSignal():
@@ -92,12 +94,32 @@ func TestTimeoutFollowsWriteTimes(t *testing.T) {
 		{"very slow", []time.Duration{time.Minute, time.Minute}, 30 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWatchdog(1500*ms, func(bool) {})
+			w := newWatchdog(1500*ms, nil, func(bool) {})
 			for _, takes := range tc.writes {
 				_ = w.measure(func() error { <-time.After(takes); return nil })
 			}
 			if got := w.Timeout(); got != tc.want {
 				t.Errorf("%s: the limit is %v, want %v", tc.name, got, tc.want)
+			}
+		})
+	}
+}
+
+// The process stalls for 3 s during a write.
+func TestOwnDelayIsNoStallOfTheDisk(t *testing.T) {
+	for takes, want := range map[time.Duration]uint64{3 * time.Second: 0, 5 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			process := delaytest.Start(t)
+			w := newWatchdog(1500*time.Millisecond, process.Meter, func(bool) {})
+
+			_ = w.measure(func() error {
+				process.Stall(3 * time.Second)
+				<-time.After(takes - 3*time.Second)
+				return nil
+			})
+
+			if got := w.Stalls(); got != want {
+				t.Errorf("a write of %v: %d stalls, want %d", takes, got, want)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/sockets"
 )
 
@@ -64,6 +65,9 @@ type Config struct {
 	Network sockets.Network
 	// Dial makes outbound TCP connections. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// OwnDelay tells a handshake that the network holds up from one that this agent does. It may be nil.
+	OwnDelay *owndelay.Meter
 }
 
 const (

@@ -129,7 +129,7 @@ func (m *Mux) sendProto(ctx context.Context, c *conn, dc, addr string, proto byt
 			return err
 		}
 		secure := tls.Client(c.raw, forServer(policy.ClientConfig(dc), addr))
-		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
+		if err := m.cfg.handshake(ctx, secure); err != nil {
 			return err
 		}
 		if err := c.secure(secure); err != nil {

@@ -266,11 +266,11 @@ const longHandshake = 500 * time.Millisecond
 // acceptHandshake performs the server's side of a handshake. A client gives up sooner than the server, so here a hang
 // mostly looks like a peer that waits for a while and then closes the connection.
 func (m *Mux) acceptHandshake(c *tls.Conn) error {
-	began := time.Now()
+	watch := m.cfg.OwnDelay.Stopwatch()
 
-	err := handshake(m.ctx, c, m.cfg.HandshakeTimeout)
-	if errors.Is(err, io.EOF) && time.Since(began) >= longHandshake {
-		return fmt.Errorf("%w: %w", err, ErrHandshakeHangs)
+	err := m.cfg.handshake(m.ctx, c)
+	if errors.Is(err, io.EOF) && watch.Ran() >= longHandshake {
+		return fmt.Errorf("%w: %w", err, m.cfg.causeOfHang())
 	}
 	return err
 }
@@ -297,14 +297,24 @@ var ErrHandshakeHangs = errors.New("it hangs although TCP connects, so check the
 // HangAdvice says what to do about [ErrHandshakeHangs].
 const HangAdvice = "check the MTU between the two hosts: a tunnel may drop large packets. Otherwise one of them is frozen or overloaded"
 
+var errStarved = errors.New("it takes too long, and this agent is short of CPU")
+
+// causeOfHang returns the likely reason why a handshake has run out of time.
+func (c *Config) causeOfHang() error {
+	if c.OwnDelay.Starved() {
+		return errStarved
+	}
+	return ErrHandshakeHangs
+}
+
 // handshake performs a client or server TLS handshake with a timeout.
-func handshake(ctx context.Context, c *tls.Conn, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (c *Config) handshake(ctx context.Context, conn *tls.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, c.HandshakeTimeout)
 	defer cancel()
 
-	err := c.HandshakeContext(ctx)
+	err := conn.HandshakeContext(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: %w (%w)", ErrHandshake, ErrHandshakeHangs, err)
+		return fmt.Errorf("%w: %w (%w)", ErrHandshake, c.causeOfHang(), err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrHandshake, err)

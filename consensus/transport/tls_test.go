@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
@@ -519,4 +520,20 @@ func TestPeerThatGivesUpAHandshake(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStarvedAgentBlamesNoMTU(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agent := delaytest.Start(t)
+		agent.Stall(3 * time.Second)
+
+		near, far := net.Pipe()
+		defer far.Close()
+		cfg := Config{HandshakeTimeout: time.Second, OwnDelay: agent.Meter}
+
+		err := cfg.handshake(t.Context(), tls.Client(near, &tls.Config{ServerName: "server"}))
+		if !errors.Is(err, errStarved) || errors.Is(err, ErrHandshakeHangs) {
+			t.Errorf("the error is: %v", err)
+		}
+	})
 }

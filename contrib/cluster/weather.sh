@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts a cluster through network faults and outages, and prints how long DNS answers were wrong.
+# Puts a cluster through network faults, outages and a lack of CPU, and prints how long DNS answers were wrong.
 #
 #   contrib/cluster/weather.sh [-run REGEXP] [-parallel N] [-wide] [-other PROGRAM -other-on servers|clients|half|all]
 #
@@ -12,7 +12,7 @@
 #
 # -other runs another release on some hosts. "half" is every second host. The script exits with 1 if a figure is over its limit.
 # -wide adds 6 s to each deadline, for a shared machine. A missing healthy instance or a lost lock still fails.
-# It takes about 8 minutes with -parallel 1, and needs root.
+# It takes about 10 minutes with -parallel 1, and needs root.
 # MUSTER names a binary to use instead of a build of this tree. After a failure, the last line says where data and logs are kept.
 . "$(dirname "$0")/../test/lib.sh"
 require ip:iproute2 nft:nftables

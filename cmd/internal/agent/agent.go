@@ -22,6 +22,7 @@ import (
 	"muster/catalog/inbox"
 	"muster/catalog/local"
 	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/source"
@@ -93,6 +94,8 @@ type Options struct {
 	Network sockets.Network
 	// OpenRaftBackend opens a server's log and snapshots. Nil means the files in the data directory.
 	OpenRaftBackend logstore.OpenBackend
+	// OwnDelay is a meter that the caller runs until Close has returned. Nil means that the agent runs its own.
+	OwnDelay *owndelay.Meter
 	// FallbackEpoch takes the place of [restartstate.Epoch] on a system that cannot tell a reboot from a restart. Empty
 	// means that checks keep no status across a restart there.
 	FallbackEpoch string
@@ -106,6 +109,7 @@ type Agent struct {
 	cfgFiles  *configfiles.Status
 	logs      *logging.Logger
 	metrics   *metrics.Registry
+	ownDelay  *owndelay.Meter
 	admission *admission.Control
 	certs     certs.Stores
 	host      *enroll.Identity // nil: the agent has not enrolled

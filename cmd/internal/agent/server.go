@@ -84,6 +84,8 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	}
 	s.addr = addr.String()
 
+	heartbeat, leastHeartbeat := cfg.HeartbeatTimeouts()
+
 	// Raft calls the timeline and the node only after Start.
 	s.replica, err = consensus.New(consensus.Config{
 		Dir:               datadir.Path(cfg.DataDir, "raft"),
@@ -102,7 +104,10 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		SnapshotThreshold: cfg.RaftSnapshotThreshold,
 		SnapshotInterval:  cfg.RaftSnapshotInterval,
 		TrailingLogs:      cfg.RaftTrailingLogs,
-		HeartbeatTimeout:  time.Duration(cfg.RaftMultiplier) * heartbeatTimeout,
+		OwnDelay:          a.ownDelay,
+
+		HeartbeatTimeout:      heartbeat,
+		LeastHeartbeatTimeout: leastHeartbeat,
 	}, self.State)
 	if err != nil {
 		return self, 0, err
@@ -184,9 +189,6 @@ func (m admittedMember) Apply(ctx context.Context, c command.Command) (command.R
 		return m.Member.Apply(ctx, c)
 	})
 }
-
-// heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.
-const heartbeatTimeout = 600 * time.Millisecond
 
 // feedSource returns the source of this server's change feed for a datacenter.
 func (s *serverRole) feedSource(dc string) (view.Source, bool) {
@@ -288,6 +290,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 		deps.ACL.Copier = s.copier
 	}
 	sessions := leader.NewSessionClock(s.replica, s.node.Snapshot, s.logs.With("component", "leader"))
+	sessions.OwnDelay = s.ownDelay
 	s.leader = leader.New(s.leaderConfig(cfg, sessions))
 	s.operator = &apibackend.Operator{
 		Node: s.node, Replica: s.replica, Leader: s.leader, Forwarder: s.forwarder, Directory: s.remoteViews.Directory, Enforcer: s.enforcer, Linker: s.trust.Linker,
@@ -341,7 +344,7 @@ func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionCl
 		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node, Exclusions: s.node.Overlay.Exclusions,
 		Status: s.Status, Ask: s.forwarder.Status,
 		WAN: s.remoteViews.ForLeader(), Sessions: sessions,
-		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits,
+		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits, OwnDelay: s.ownDelay,
 		Autopilot: cfg.Autopilot, Started: s.started, DrainTime: cfg.LeaveDrainTime, Logger: s.logs.With("component", "leader"),
 	}
 }

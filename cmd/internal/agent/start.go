@@ -32,6 +32,7 @@ func (a *Agent) Start() error {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	a.background("clock", a.node.Clock.Run)
+	a.background("cpu watch", func(ctx context.Context) { a.ownDelay.Warn(ctx, a.logs.Logger) })
 	a.background("events", a.inbox.Run)
 	if err := a.role.startDuties(); err != nil {
 		return err
@@ -175,6 +176,7 @@ func (a *Agent) newOverlayKeeper() *overlay.Keeper {
 	return overlay.NewKeeper(overlay.Config{
 		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Changes: a.store.Follow(), Gossip: a.node.LAN, Copy: a.node,
 		File: datadir.Path(a.config().DataDir, "removals"), Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
+		OwnDelay: a.ownDelay,
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/health"
 	"muster/catalog/local"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -56,6 +57,14 @@ func (a *Agent) build(cfg *config.Config) error {
 		b.ReportTo(a.logs.Logger, a.metrics.Log)
 	}
 	a.opts.LogCopies.ReportTo(a.logs.Logger, a.metrics.Log)
+
+	// The meter of the own delay stops last, because no running time passes without it.
+	a.ownDelay = a.opts.OwnDelay
+	if a.ownDelay == nil {
+		a.ownDelay = new(owndelay.Meter)
+		a.background("own delay", a.ownDelay.Run)
+	}
+	a.metrics.SetOwnDelay(a.ownDelay.Total)
 
 	// Raft and gossip need the node ID.
 	dir := cfg.DataDir
@@ -143,7 +152,7 @@ func (a *Agent) build(cfg *config.Config) error {
 				Report: report,
 				State:  a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
-				Batch:  true,
+				Batch: true, OwnDelay: a.ownDelay,
 				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 			})
 			return a.runner
@@ -221,7 +230,7 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 		Report:             func(id string, res health.Result) error { return a.observer.Report(id, res) },
 		ReportInconclusive: func(id, reason string) { a.observer.ReportInconclusive(id, reason) },
 		Policy:             policy, State: a.node.State, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
-		Current: a.current, Journal: seen, Network: a.opts.Network,
+		Current: a.current, Journal: seen, Network: a.opts.Network, OwnDelay: a.ownDelay,
 		Logger: a.logs.With("component", "external probes"), Metrics: a.metrics.Checks,
 	})
 	a.closers.add("external probes", func() error { prober.Close(); return nil })

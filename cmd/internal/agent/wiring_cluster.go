@@ -167,6 +167,7 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 		KeepKeys: !cfg.Gossip.DisableKeyringFile, RejoinAfterLeave: cfg.Gossip.RejoinAfterLeave,
 		Network:       a.opts.Network,
 		Resolve:       a.opts.Resolve,
+		OwnDelay:      a.ownDelay,
 		HasLeader:     self.HasLeader,
 		NoCoordinates: cfg.Gossip.DisableCoordinates,
 		Logger:        a.logs.With("component", "gossip"), Metrics: a.metrics.Gossip.LAN,
@@ -192,7 +193,7 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 // transportConfig configures the connections to server ports, and with an address also this server's port.
 func (a *Agent) transportConfig(cfg *config.Config, self cluster.Self, addr string) transport.Config {
 	c := transport.Config{
-		Addr: addr, Network: a.opts.Network, Logger: a.logs.With("component", "transport"),
+		Addr: addr, Network: a.opts.Network, OwnDelay: a.ownDelay, Logger: a.logs.With("component", "transport"),
 		FirstByteTimeout: cfg.Limits.RPCHandshakeTimeout, HandshakeTimeout: cfg.Limits.RPCHandshakeTimeout, MaxPerSource: cfg.Limits.RPCMaxConnsPerClient,
 		// The node needs the server port first. Nothing dials before Start.
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {

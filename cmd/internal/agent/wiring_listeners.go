@@ -26,6 +26,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, log)
 	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
 	deps.Links = bridges.Links{}
+	deps.OwnDelay = a.ownDelay
 	deps.Deps = dns.Deps{Logger: log, Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: dnsbackend.Servers{Forwarder: a.forwarder, Logger: log}.Update}
 	deps.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)
@@ -70,6 +71,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 
 		MissingAddress: a.missingAddress,
 
+		OwnDelay:   a.ownDelay,
 		Node:       a.node,
 		Forwarder:  a.forwarder,
 		Renewer:    a.tags.Renewer,

@@ -7,7 +7,7 @@ import (
 
 // Raft holds a server's raft settings.
 type Raft struct {
-	RaftMultiplier        int           `key:"performance.raft_multiplier"`       // scales raft's timeouts, from 1 (fastest) to 10
+	RaftMultiplier        int           `key:"performance.raft_multiplier"`       // scales raft's timeouts, from 1 (fastest) to 10; 0: not set
 	RaftSnapshotThreshold uint64        `key:"raft_snapshot_threshold" least:"1"` // log entries between snapshots
 	RaftSnapshotInterval  time.Duration `key:"raft_snapshot_interval" least:"1s"` // how often the threshold is checked
 	RaftTrailingLogs      uint64        `key:"raft_trailing_logs" least:"1"`      // log entries kept after a snapshot, for lagging servers
@@ -19,19 +19,32 @@ const (
 )
 
 func defaultRaft() Raft {
-	return Raft{RaftMultiplier: 1, RaftSnapshotThreshold: 16384, RaftSnapshotInterval: 30 * time.Second, RaftTrailingLogs: 10240}
+	return Raft{RaftSnapshotThreshold: 16384, RaftSnapshotInterval: 30 * time.Second, RaftTrailingLogs: 10240}
 }
 
 func (b *builder) raft() {
 	if b.extra.RaftProtocol != raftProtocol {
 		b.problem("raft_protocol", "is %d and cannot be changed", raftProtocol)
 	}
-	switch n := &b.cfg.RaftMultiplier; {
-	case *n == 0:
-		*n = defaultRaft().RaftMultiplier // as in Consul
-	case *n < 1 || *n > maxRaftMultiplier:
-		b.problem("performance.raft_multiplier", "%d is outside 1..%d", *n, maxRaftMultiplier)
+	if n := b.cfg.RaftMultiplier; n < 0 || n > maxRaftMultiplier { // 0 means the default, as in Consul
+		b.problem("performance.raft_multiplier", "%d is outside 1..%d", n, maxRaftMultiplier)
 	}
+}
+
+// heartbeatUnit is raft's heartbeat timeout at a raft_multiplier of 1.
+const heartbeatUnit = 600 * time.Millisecond
+
+// HeartbeatTimeouts returns how long this server waits for its leader, and the least time for which the others do.
+//
+// By default a server waits for two units, because virtual machines often freeze for up to a second. But a server of
+// 0.4.0 waits for one. A leader that relied on two would still answer reads after such servers have replaced it.
+func (r Raft) HeartbeatTimeouts() (own, least time.Duration) {
+	if r.RaftMultiplier == 0 {
+		return 2 * heartbeatUnit, heartbeatUnit
+	}
+
+	timeout := time.Duration(r.RaftMultiplier) * heartbeatUnit
+	return timeout, timeout
 }
 
 // SnapshotAgent configures the leader's periodic snapshots.

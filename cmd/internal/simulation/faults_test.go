@@ -96,6 +96,7 @@ func (c *cluster) pause(s plan.Step) bool {
 	return c.each(s.At, (*host).answers, func(h *host) {
 		h.paused = true
 		h.process.Pause()
+		h.delay.Stop()
 	})
 }
 
@@ -103,7 +104,7 @@ func (c *cluster) resume(plan.Step) bool {
 	return c.each("all", func(h *host) bool { return h.paused }, func(h *host) {
 		h.paused = false
 		h.process.Resume()
-		c.doubtLateness(h)
+		h.delay.Resume()
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 
 	"muster/catalog/pkg/memnet"
+	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/simulation/model"
@@ -35,7 +36,8 @@ type host struct {
 
 	agent    *agent.Agent // nil: not running
 	process  *memnet.Process
-	gone     *atomic.Bool // set when the process ends, to silence its log
+	delay    *delaytest.Process // the agent's meter, which stops in a pause
+	gone     *atomic.Bool       // set when the process ends, to silence its log
 	paused   bool
 	expelled bool // it runs, but its host is revoked
 	disk     *faultyDisk
@@ -157,9 +159,10 @@ func (c *cluster) startProcess(h *host) {
 		broken("every agent starts", "%s refuses its configuration: %v", h.Label, err)
 	}
 	h.process, h.gone, h.disk = h.machine.Start(), new(atomic.Bool), &faultyDisk{dir: filepath.Join(h.dataDir(), "raft"), tally: c.tally, dc: h.Datacenter}
+	h.delay = delaytest.New()
 	h.agent, err = agent.New(cfg, agent.Options{
 		Version: "0.0.0-test", LogOutput: agentLog{c.log, h.Label, h.gone}, LoadConfig: options.Load, Network: h.process, OpenRaftBackend: h.disk.open,
-		Host: &h.links, Resolve: c.joinName.resolve, FallbackEpoch: "test",
+		Host: &h.links, Resolve: c.joinName.resolve, FallbackEpoch: "test", OwnDelay: h.delay.Meter,
 	})
 	if err == nil {
 		err = h.agent.Start()
@@ -225,8 +228,14 @@ func (c *cluster) reap(h *host) {
 	h.gone.Store(true)
 	h.process.Kill()
 	h.disk.set("gone")
+
+	delay := h.delay
+	delay.Stop()
 	if a, dir := h.agent, filepath.Dir(h.disk.dir); a != nil {
 		c.background.Go(func() {
+			delay.Resume()
+			defer delay.Stop()
+
 			_ = a.Close()         // it has lost its network and its disk
 			_ = os.RemoveAll(dir) // the run's directory is removed anyway
 		})

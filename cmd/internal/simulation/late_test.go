@@ -103,12 +103,3 @@ func (e *errorReplies) failsNext() bool {
 	earlier := e.requests.Add(1) - 1
 	return earlier%e.every == 0
 }
-
-// doubtLateness allows late instances after a pause. Unlike a real pause, it stops an agent's probes and not its timers.
-func (c *cluster) doubtLateness(h *host) {
-	for id, r := range h.instances() {
-		if r.check == "fast" {
-			c.world.MayBeLate(h.Label, id)
-		}
-	}
-}

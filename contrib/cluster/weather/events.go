@@ -3,7 +3,6 @@
 package main
 
 import (
-	"syscall"
 	"time"
 
 	"muster/catalog/stats"
@@ -42,6 +41,9 @@ func events() []event {
 		{name: "hosts vanish with their server", limit: 3 * second, run: func(c *cluster) figures { return rackVanishes(c, c.busiestFollower()) }},
 		{name: "hosts vanish with the leader", limit: 3 * second, run: func(c *cluster) figures { return rackVanishes(c, c.leader()) }},
 		{name: "an agent freezes for 4 s", run: agentFreezes},
+		{name: "an agent freezes for 4 s behind a firewall", run: agentFreezesBehindFirewall},
+		{name: "an agent with 100 checks is starved", run: agentStarves},
+		{name: "the servers stutter", run: serversStutter},
 		{name: "an agent crashes and is back in 2 s", run: agentCrashes},
 		{name: "all clients are cut from all servers for 3 s", limit: 2 * second, run: func(c *cluster) figures { return serversCutOff(c, 3*second) }},
 		{name: "all clients are cut from all servers for 25 s", limit: 2 * second, run: func(c *cluster) figures { return serversCutOff(c, 25*second) }},
@@ -89,14 +91,6 @@ func vanishAfterReturn(c *cluster) figures {
 func rackVanishes(c *cluster, server *host) figures {
 	rack := append(c.followers(server), c.clients[0])
 	return hostsVanish(c, append(rack[:min(len(rack), 3)], server))
-}
-
-func agentFreezes(c *cluster) figures {
-	began, agent := time.Now(), c.clients[0].agent.Process()
-	c.check(agent.Signal(syscall.SIGSTOP))
-	c.sleep(4 * second)
-	c.check(agent.Signal(syscall.SIGCONT))
-	return c.measure(began, began)
 }
 
 func agentCrashes(c *cluster) figures {

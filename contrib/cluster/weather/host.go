@@ -84,6 +84,10 @@ func (h *host) stopBackend() {
 
 // call sends a request to the host's agent, and decodes the reply.
 func call[T any](h *host, method, path, body string) (reply T, err error) {
+	return callWithin[T](3*time.Second, h, method, path, body)
+}
+
+func callWithin[T any](timeout time.Duration, h *host, method, path, body string) (reply T, err error) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, network, addr string) (c net.Conn, err error) {
 		err = h.ns.do(func() error { c, err = net.Dial(network, addr); return err })
 		return c, err
@@ -92,7 +96,7 @@ func call[T any](h *host, method, path, body string) (reply T, err error) {
 	if err != nil {
 		return reply, err
 	}
-	resp, err := (&http.Client{Transport: transport, Timeout: 3 * time.Second}).Do(req)
+	resp, err := (&http.Client{Transport: transport, Timeout: timeout}).Do(req)
 	if err != nil {
 		return reply, err
 	}
@@ -101,7 +105,9 @@ func call[T any](h *host, method, path, body string) (reply T, err error) {
 		text, _ := io.ReadAll(resp.Body)
 		return reply, fmt.Errorf("%s on %s: %s: %s", path, h.name, resp.Status, text)
 	}
-	err = json.NewDecoder(resp.Body).Decode(&reply)
+	if resp.ContentLength != 0 {
+		err = json.NewDecoder(resp.Body).Decode(&reply)
+	}
 	return reply, err
 }
 

@@ -25,11 +25,6 @@ func (w *World) Relapses(label, id string, until time.Time) {
 	i.late.setAt(until, steadyTime, false)
 }
 
-// MayBeLate records that an agent may have taken an instance for late.
-func (w *World) MayBeLate(label, id string) {
-	w.hosts[label].instances[id].late.tolerate(promptTime, true)
-}
-
 // withLateness returns the ways of an instance, each as late, as prompt, or as both.
 func (i *instance) withLateness(in view, ways []state) (out []state) {
 	for _, late := range i.late.possible(in) {

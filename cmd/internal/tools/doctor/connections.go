@@ -10,6 +10,8 @@ import (
 
 // connectionFacts has the agent's last errors with the others.
 type connectionFacts struct {
+	starved bool // the agent is short of CPU
+
 	join      stats.Problem
 	feed      stats.Problem
 	badPath   []Finding // how the network causes the feed's error, if it does
@@ -24,6 +26,7 @@ func checkConnections(_ context.Context, c *agentInfo) []Finding {
 		join:    withCode(info.Problem(stats.LAN.JoinError())),
 		feed:    withCode(info.Problem(stats.FeedError)),
 		badPath: evaluateServerPath(info),
+		starved: info.Flag(stats.Starved),
 		usesTLS: info.Has(stats.TLSGroup),
 	}
 
@@ -92,8 +95,11 @@ func (f connectionFacts) evaluate() []Finding {
 	}
 
 	if f.feed.Text != "" {
-		out = append(out, warn("check that the servers run, and can be reached on port 8300. If TCP connects and nothing arrives, check the MTU",
-			"no server sends it the catalog: %s", f.feed.Text)...)
+		remedy := "check that the servers run, and can be reached on port 8300. If TCP connects and nothing arrives, check the MTU"
+		if f.starved {
+			remedy = cpuFirst
+		}
+		out = append(out, warn(remedy, "no server sends it the catalog: %s", f.feed.Text)...)
 	}
 
 	if len(out) == 0 {

@@ -80,6 +80,7 @@ type precondition func(*agentInfo) string
 // allChecks lists the checks in the order of the output.
 var allChecks = []check{
 	{name: "agent", diagnose: checkAgent},
+	{name: "cpu", diagnose: checkCPU},
 	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
 	{name: "reload", needs: []precondition{needsAgent}, diagnose: checkReload},
 	{name: "address", diagnose: checkAddress},

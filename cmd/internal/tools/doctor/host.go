@@ -38,6 +38,12 @@ func checkPorts(_ context.Context, c *agentInfo) []Finding {
 	if c.self != nil {
 		// The check "listeners" reports the addresses that the agent knows to lack.
 		wanted = slices.DeleteFunc(wanted, func(p port) bool { return c.lacksListener(p.at.String()) })
+
+		// The kernel's list can skip a socket while others open and close, as those of doctor do.
+		if slices.ContainsFunc(wanted, func(p port) bool { return len(holdersOf(p, all)) == 0 }) {
+			again, _ := hostdns.Listeners(numbers...) // after an error, the first list decides
+			all = append(all, again...)
+		}
 		return evaluateServedPorts(wanted, all)
 	}
 	return evaluateFreePorts(wanted, all)

@@ -207,6 +207,7 @@ type gossipFacts struct {
 	udpAnswered bool          // the agent reports a reply over UDP; agents up to 0.3.0 never do
 	udpReplyAge time.Duration // of the last one
 	udpSilence  time.Duration // 0 unless replies are overdue
+	starved     bool          // the agent is short of CPU
 	hasLag      bool          // lag is known
 }
 
@@ -221,7 +222,7 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	var f gossipFacts
+	f := gossipFacts{starved: c.stats().Flag(stats.Starved)}
 	var addresses []address
 	for _, m := range members {
 		if api.MemberStatus(m.Status) != api.MemberAlive {
@@ -268,7 +269,11 @@ const (
 )
 
 func (f gossipFacts) evaluate() []Finding {
-	const udp = "allow UDP on port 8301 in both directions. If it is allowed, the machine may be too busy"
+	udp := "allow UDP on port 8301 in both directions. If it is allowed, other members may be too busy"
+	if f.starved {
+		udp = cpuFirst
+	}
+
 	dropped := slices.ContainsFunc(f.unreachable, func(err error) bool { return !isRefused(err) })
 
 	var unreachable []string

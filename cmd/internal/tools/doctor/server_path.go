@@ -49,6 +49,11 @@ func evaluateServerPath(info stats.Values) []Finding {
 	feed := withPathCode(info.Problem(stats.FeedError))
 	cause := strings.ReplaceAll(feed.Text, "\n", ": ")
 
+	timedOut := feed.Code == stats.Unreachable || feed.Code == stats.HandshakeHangs
+	if timedOut && info.Flag(stats.Starved) {
+		return fail(cpuFirst, "the agent does not connect to the servers in time, so writes fail and %s (%s)", effect, cause)
+	}
+
 	switch feed.Code {
 	case stats.Unreachable:
 		return fail("check that the servers run, and allow TCP from this host to their port 8300",

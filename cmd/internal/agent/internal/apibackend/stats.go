@@ -12,6 +12,7 @@ import (
 	"muster/catalog/admission"
 	"muster/catalog/api"
 	"muster/catalog/local"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/state"
 	"muster/catalog/stats"
 	"muster/catalog/view"
@@ -33,6 +34,7 @@ import (
 type Reporter struct {
 	Build                Build
 	Started              time.Time
+	OwnDelay             *owndelay.Meter
 	Node                 *cluster.Node
 	MissingAddress       func() string // why the agent has no address for the cluster, or ""
 	Role                 RoleReporter
@@ -86,6 +88,8 @@ func (rp *Reporter) addProcess(out stats.Values) {
 	out.SetInt(stats.MaxProcs, runtime.GOMAXPROCS(0))
 	out.SetInt(stats.Goroutines, runtime.NumGoroutine())
 	out.SetDuration(stats.Uptime, time.Since(rp.Started).Round(time.Second))
+	out.SetDuration(stats.OwnDelay, rp.OwnDelay.Within(owndelay.Window).Round(10*time.Millisecond))
+	out.SetFlag(stats.Starved, rp.OwnDelay.Starved())
 
 	out.SetList(stats.LogProblems, rp.LogCopies.Problems())
 	for what, err := range rp.Listeners.Missing() {
