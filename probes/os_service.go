@@ -34,6 +34,7 @@ func openOSService(socket string) opener {
 }
 
 func probeOSService(socket string, loop *crashLoop) probe {
+	var manager managerPresence
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		unit := withUnitType(def.OSService)
 		what := "unit " + unit
@@ -48,17 +49,55 @@ func probeOSService(socket string, loop *crashLoop) probe {
 		}
 		defer bus.Close()
 		state, err := queryUnit(ctx, bus, unit)
+		if manager.restarts(err, time.Now()) {
+			return Result{Output: fmt.Sprintf("%s: %v", what, err)}
+		}
 		if err != nil {
 			return errorResult(ctx, what, err)
 		}
 
 		res := Result{Status: state.status(), Output: what + ": " + state.String()}
+		if state.sub == "exited" {
+			res.Output += ". systemd watches no process of this unit, so the check also passes if the program is dead"
+		}
 		if loop.observe(state.restarts, time.Now()) {
 			res.Status = catalog.Critical
 			res.Output += fmt.Sprintf(". It keeps crashing, and must run for %v", steadyRun)
 		}
 		return res
 	}
+}
+
+// maxReexec is how long systemd may be off the bus before its checks fail.
+const maxReexec = 30 * time.Second
+
+// managerPresence recognizes `systemctl daemon-reexec`, which upgrades of packages run on many hosts at once. systemd then
+// leaves the bus for a moment, and drops the calls that it has not answered. Its units keep running.
+type managerPresence struct {
+	seen      bool // systemd has been on this bus
+	goneSince time.Time
+}
+
+// restarts notes the error of a query, and reports whether it only says that systemd is about to return.
+func (m *managerPresence) restarts(err error, now time.Time) bool {
+	if err == nil {
+		*m = managerPresence{seen: true}
+		return false
+	}
+
+	fromBus, _ := errors.AsType[dbus.Error](err)
+	switch strings.TrimPrefix(fromBus.Name, "org.freedesktop.DBus.Error.") {
+	case "NoReply":
+		m.seen = true
+	case "NameHasNoOwner", "ServiceUnknown":
+	default:
+		return false
+	}
+
+	if m.goneSince.IsZero() {
+		m.goneSince = now
+	}
+	return m.seen && now.Sub(m.goneSince) < maxReexec
 }
 
 // steadyRun is how long a service must run between two automatic restarts to be in no crash loop.

@@ -108,6 +108,7 @@ func TestOSService(t *testing.T) {
 		"e.service":     {"not-found", "inactive", "dead", 0},
 		"f.service":     {"loaded", "", "", 0},
 
+		"postgresql.service": {"loaded", "active", "exited", 0},
 		"waits.service":      {"loaded", "activating", "auto-restart", 0},
 		"queued.service":     {"loaded", "activating", "auto-restart-queued", 0},
 		"again.service":      {"loaded", "activating", "start", 4},
@@ -122,6 +123,7 @@ func TestOSService(t *testing.T) {
 	}{
 		{"active", good, "nginx", longTimeout, catalog.Passing, "unit nginx.service: active (running)"},
 		{"with its suffix", good, "nginx.service", longTimeout, catalog.Passing, "active"},
+		{"without a process", good, "postgresql", longTimeout, catalog.Passing, "also passes if the program is dead"},
 		{"on its way", good, "b", longTimeout, catalog.Warning, "activating (start-pre)"},
 		{"with a dot", good, "php8.2-fpm", longTimeout, catalog.Passing, "unit php8.2-fpm.service: active"},
 		{"waits for a restart", good, "waits", longTimeout, catalog.Critical, "activating (auto-restart)"},
@@ -228,5 +230,35 @@ func TestActiveUnitInACrashLoopIsCritical(t *testing.T) {
 	res := runProbe(t, stateless(probeOSService(bus, loop)), catalog.CheckDefinition{OSService: "app"}, longTimeout)
 	if res.Status != catalog.Critical || !strings.Contains(res.Output, "keeps crashing") {
 		t.Errorf("got %s %q", res.Status, res.Output)
+	}
+}
+
+func TestAReexecOfSystemdIsNoResult(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		replies string // 10 s apart
+		want    string // R for no result
+	}{
+		{"a lost reply", "NoReply ok", "R."},
+		{"off the bus for a moment", "ok NameHasNoOwner ServiceUnknown ok NoReply", ".RR.R"},
+		{"off the bus for good", "ok NoReply NameHasNoOwner NameHasNoOwner NameHasNoOwner", ".RRR."},
+		{"a host without systemd", "NameHasNoOwner", "."},
+		{"another error", "ok AccessDenied", ".."},
+	} {
+		var manager managerPresence
+		now := time.Now()
+
+		got := ""
+		for reply := range strings.FieldsSeq(row.replies) {
+			var err error
+			if reply != "ok" {
+				err = dbus.Error{Name: "org.freedesktop.DBus.Error." + reply}
+			}
+			got += map[bool]string{false: ".", true: "R"}[manager.restarts(err, now)]
+			now = now.Add(10 * time.Second)
+		}
+		if got != row.want {
+			t.Errorf("%s: %s, want %s", row.name, got, row.want)
+		}
 	}
 }
