@@ -74,7 +74,7 @@ func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
 func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	cfg.Addr = addr
-	cfg.Warn = func(text string) { con.Warnf("%s", text) }
+	cfg.Warn = con.warnUnlessKnown
 	con.warnOfTenancy()
 
 	var err error

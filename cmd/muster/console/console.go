@@ -51,6 +51,8 @@ type Console struct {
 	client  *client.Client // the last client that Agent returned, or nil
 	own     *ownToken      // of that client; nil if the user has named a token
 	log     logWriter      // replaces standard error, or nil
+
+	fileWarnings []string // that WarnOfFile has printed
 }
 
 // CalledAsConsul reports whether the program is installed under Consul's name, for scripts that were written for Consul.

@@ -74,6 +74,22 @@ func (con *Console) ShowJSON(data any, indent string) error {
 	return nil
 }
 
+// WarnOfFile prints a warning that begins with a place in a file. Call it before the first request.
+func (con *Console) WarnOfFile(text string) {
+	con.fileWarnings = append(con.fileWarnings, text)
+	con.Warnf("%s", text)
+}
+
+// warnUnlessKnown prints a warning of the agent, unless WarnOfFile has printed the same with its place.
+func (con *Console) warnUnlessKnown(text string) {
+	for _, known := range con.fileWarnings {
+		if strings.HasSuffix(known, text) {
+			return
+		}
+	}
+	con.Warnf("%s", text)
+}
+
 // Warnf prints a warning on standard error.
 func (con *Console) Warnf(format string, args ...any) {
 	fmt.Fprintln(con.Stderr, "Warning:", terminal.Printable(fmt.Sprintf(format, args...)))

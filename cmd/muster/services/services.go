@@ -188,7 +188,7 @@ func (s *commandSet) loadServices(paths []string) ([]client.Service, error) {
 	}
 	for _, w := range cfg.Warnings {
 		if slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(w, path) }) {
-			fmt.Fprintln(s.Stderr, "Warning:", w)
+			s.WarnOfFile(w)
 		}
 	}
 	if len(cfg.Services) == 0 {

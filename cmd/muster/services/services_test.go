@@ -1,10 +1,14 @@
 package services
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"muster/catalog"
+	"muster/catalog/api"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
 )
@@ -49,6 +53,26 @@ func TestServicesRegisterAndDeregister(t *testing.T) {
 			if code != 0 || !strings.Contains(asked, part) {
 				t.Errorf("%s: exit code %d, stderr %q, asked %s, want %s", args, code, stderr, asked, part)
 			}
+		}
+	}
+}
+
+func TestRegisterPrintsAWarningOnce(t *testing.T) {
+	dir := consoletest.WriteFiles(t, map[string]string{
+		"web.json": `{"service": {"name": "web", "port": 80, "check": {"http": "http://:80/"}}}`,
+	})
+	check := catalog.CheckDefinition{HTTP: "http://:80/"}
+
+	for fromAgent, want := range map[string]int{check.Warnings()[0].Error(): 1, "the disk is full": 2} {
+		agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(api.WarningHeader, fromAgent)
+		}))
+		t.Cleanup(agent.Close)
+
+		env := map[string]string{"MUSTER_HTTP_ADDR": agent.URL}
+		_, stderr, _ := consoletest.Run(t, program, "", env, "services", "register", filepath.Join(dir, "web.json"))
+		if strings.Count(stderr, "Warning:") != want {
+			t.Errorf("got %q, want %d warnings", stderr, want)
 		}
 	}
 }
