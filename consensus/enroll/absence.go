@@ -22,10 +22,6 @@ const (
 	// lookInterval separates two looks at the hosts. A look adds only that much to an absence, however late it is. So
 	// a frozen leader and a jump of the clock revoke nobody.
 	lookInterval = time.Second
-	// minCutOff is the least number of silent clients that can mean that the servers are cut off.
-	minCutOff = 2
-	// maxCutOff is how long the servers count as cut off. After that, the clients count as really gone.
-	maxCutOff = day
 	// maxHostsAtOnce limits the hosts in one log entry.
 	maxHostsAtOnce = 200
 	// firstRowDeletion is how long a new leader deletes no row. All servers may have booted with a clock that is ahead.
@@ -44,8 +40,9 @@ type AbsenceWatch struct {
 	Now    func() (now time.Time, agreed bool)
 	Logger *slog.Logger
 
-	absent map[string]time.Duration // by key
-	cutOff time.Duration            // how long nearly all clients have been silent
+	absent   map[string]time.Duration // by key
+	outlived map[string]time.Duration // by key: how long others have reported since a client fell silent
+	cutOff   time.Duration            // how long nearly all clients have been silent
 
 	date      time.Time // the common time at the last look that had one, without a monotonic part
 	dateRead  time.Time // when that was
@@ -138,13 +135,17 @@ func lives(snap *state.Snapshot, node string) bool {
 }
 
 // count adds one look to the absences of the hosts that the catalog misses, and returns those whose time is over. A host
-// starts again at zero if gossip sees it, or if its silence may be the servers' fault.
+// starts again at zero if gossip sees it, or if its silence may be the servers' fault. The time of one that has died
+// alone only stands still then, or a pool whose last two runners often end together would keep its dead.
 func (w *AbsenceWatch) count(snap *state.Snapshot, away []*enrolment.Host) (due []*enrolment.Host) {
 	before := w.absent
-	if w.absent = map[string]time.Duration{}; len(away) == 0 {
+	w.absent = map[string]time.Duration{}
+	if len(away) == 0 {
 		w.cutOff = 0
+		w.outlived = nil
 		return nil
 	}
+
 	members, _ := w.Members()
 	status := map[string]gossip.Status{}
 	for _, m := range members {
@@ -153,38 +154,22 @@ func (w *AbsenceWatch) count(snap *state.Snapshot, away []*enrolment.Host) (due 
 	cutOff := w.isCutOff(snap, status)
 	for _, h := range away {
 		is := status[catalog.Fold(h.Node)]
-		if is == gossip.Alive || is == gossip.Leaving || cutOff && is != gossip.Left {
+		if is == gossip.Alive || is == gossip.Leaving {
 			continue
 		}
+		if cutOff && is != gossip.Left {
+			if w.outlived[h.Key] >= outlivedAfter {
+				w.absent[h.Key] = before[h.Key]
+			}
+			continue
+		}
+
 		// The first look finds an absence that may have just begun, so it counts as nothing.
 		if w.absent[h.Key] = before[h.Key] + lookInterval; before[h.Key] >= h.RevokeAfter {
 			due = append(due, h)
 		}
 	}
 	return due
-}
-
-// isCutOff reports whether the servers have probably lost their network: nine in ten enrolled clients are silent, and
-// have not left.
-func (w *AbsenceWatch) isCutOff(snap *state.Snapshot, status map[string]gossip.Status) bool {
-	clients, silent := 0, 0
-	for _, h := range snap.Hosts() {
-		discarded := !h.ShortLived() && snap.Node(h.Node) == nil // long ago, and nobody has revoked it
-		if h.Revoked || discarded || h.Role != enrolment.Client || status[catalog.Fold(h.Node)] == gossip.Left {
-			continue
-		}
-		if clients++; !lives(snap, h.Node) {
-			silent++
-		}
-	}
-	if silent < minCutOff || 10*silent < 9*clients {
-		w.cutOff = 0
-		return false
-	}
-	if w.cutOff += lookInterval; w.cutOff == enrolment.MinRevokeAfter {
-		w.Logger.Warn("nearly all clients are silent, so the servers may be cut off; no silent host is revoked for now", "silent", silent, "at_most", maxCutOff)
-	}
-	return w.cutOff <= maxCutOff
 }
 
 // end revokes hosts. It removes their nodes in the same log entry, so that their names are free at once.

@@ -24,6 +24,7 @@ type fleet struct {
 	members map[string]gossip.Status
 	watch   *AbsenceWatch
 	saved   []byte
+	runners Ticket // for the hosts that enroll later
 }
 
 func newFleet(c *cluster) *fleet {
@@ -46,6 +47,8 @@ func (f *fleet) do(steps string) {
 			f.members[name] = seen
 		}
 		switch verb {
+		case "enrolls":
+			f.admit(name, f.runners)
 		case "runs":
 			register(health.Alive, gossip.Alive)
 		case "dies":

@@ -216,7 +216,7 @@ func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificat
 	default:
 		r.Grant, err = s.enroll(ctx, q, peer, source)
 	}
-	if err != nil && catalog.CodeOf(err) != catalog.Unavailable {
+	if code := catalog.CodeOf(err); err != nil && code != catalog.Unavailable && code != catalog.Busy {
 		s.failures.add(source)
 	}
 	return r, err
@@ -244,7 +244,7 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 			return Grant{}, err
 		}
 		if err := snap.MayEnroll(&host); err != nil {
-			return Grant{}, err
+			return Grant{}, s.busyIfHolderIsGone(snap, host.Node, err)
 		}
 		// The holder of the name is revoked at once. A running server would keep its vote, and the quorum may need that.
 		holder, _ := snap.HostNamed(host.Node)

@@ -54,3 +54,23 @@ func TestAHangingHandshakeNamesTheMTUAndIsTriedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingForAName(t *testing.T) {
+	for steps, waits := range map[string]bool{
+		"a runs": false, "a dies": true, "a leaves": true, "fixed dies": true, "s1 dies": false,
+	} {
+		t.Run(steps, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				newFleet(c).do(steps)
+				name := strings.Fields(steps)[0]
+
+				for attempt := range maxFailures + 2 { // waiting uses up no attempts
+					_, err := c.enroll(name, c.founding.Clients)
+					if err == nil || IsTemporary(err) != waits {
+						t.Fatalf("attempt %d: got %v, want an error with IsTemporary = %t", attempt, err, waits)
+					}
+				}
+			})
+		})
+	}
+}
