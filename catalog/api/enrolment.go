@@ -30,6 +30,7 @@ type Invitation struct {
 	State       string // open, used, expired or revoked
 	Node        string `json:",omitempty"`
 	Services    []string
+	Created     time.Time `json:",omitzero"` // zero from servers up to 0.4.0
 	Expires     time.Time
 	MaxUses     int // 0: no limit
 	Uses        int

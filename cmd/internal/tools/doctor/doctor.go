@@ -105,6 +105,7 @@ var allChecks = []check{
 	{name: "gossip", needs: []precondition{needsAgent, needsAddress, needsLocalAgent}, diagnose: checkGossip},
 	{name: "keyring", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkKeyring},
 	{name: "tokens", diagnose: checkTokens},
+	{name: "invitations", needs: []precondition{needsServers}, diagnose: checkInvitations},
 	{name: "replication", needs: []precondition{needsServers}, diagnose: checkReplication},
 	{name: "certificates", needs: []precondition{needsSettings}, diagnose: checkCertificates},
 	{name: "clock", diagnose: checkClock},

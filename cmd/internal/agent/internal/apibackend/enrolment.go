@@ -150,7 +150,8 @@ func (e *Enrolment) serversFor(i *enrolment.Invitation) (servers []string, _ err
 func invitationOf(i *enrolment.Invitation) api.Invitation {
 	return api.Invitation{
 		ID: i.ID, Role: string(i.Role), State: i.State(time.Now()), Node: i.Node, Services: convert.NonNil(i.Services),
-		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses, RevokeAfter: i.RevokeAfter, Datacenter: i.Datacenter,
+		Created: i.Created, Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses,
+		RevokeAfter: i.RevokeAfter, Datacenter: i.Datacenter,
 	}
 }
 
