@@ -165,6 +165,14 @@ type CheckState struct {
 	Listener ListenerState
 	// Strain is known only to the check's own agent.
 	Strain Strain
+	// LastProbe is known only to the check's own agent.
+	LastProbe LastProbe
+}
+
+// LastProbe is the latest probe of a check that has given a result. The zero value means none.
+type LastProbe struct {
+	Started time.Time
+	Result  Status // before thresholds
 }
 
 // MaxTransitions is how many status changes are kept per check.

@@ -37,6 +37,7 @@ type check struct {
 	inconclusive bool           // the last probe was inconclusive; owned by the probing goroutine
 	fingerprint  string         // of the fields that affect probing
 	reregistered chan struct{}  // signals that the service was registered again
+	recheck      chan struct{}  // see [Runner.Recheck]
 
 	// mu is held during each report, so reports keep their order and none follows stop.
 	mu           sync.Mutex
@@ -48,6 +49,7 @@ type check struct {
 	reportedAs   catalog.Condition // the condition of that report
 	reportFailed bool              // the last report failed, and the error was logged
 	output       string            // of the last probe, with its notes
+	lastProbe    catalog.LastProbe // zero before the first result
 	lateness     lateness          // fast checks only
 	rateLimited  bool              // the last probe was; fast checks only
 	socket       targetSocket      // checks of tags only
@@ -64,6 +66,7 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 		waker:        newWaker(),
 		fingerprint:  restartstate.Fingerprint(probeFields(def)),
 		reregistered: make(chan struct{}, 1),
+		recheck:      make(chan struct{}, 1),
 		state:        initialState(status, t),
 	}
 	c.ctx, c.cancel = context.WithCancel(r.ctx)
@@ -116,6 +119,7 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 		return false
 	}
 	c.state, counted = c.state.next(res.Result, seen, by, c.thresholds)
+	c.lastProbe = catalog.LastProbe{Started: res.start, Result: res.Status}
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	if catalog.IsTagCheck(c.def.ID) {
 		c.socket = c.socket.after(c.listener)
@@ -172,6 +176,7 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 	s := c.state.status
 	output = truncate(output, outputLimit(&c.def))
 	res := health.Result{Status: s, Output: output, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
+	res.Probe = c.lastProbe
 	if c.state.unconfirmed() {
 		res.Condition = health.Unconfirmed
 	}

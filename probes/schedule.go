@@ -66,6 +66,7 @@ type schedule struct {
 	backoff    time.Duration  // from the next failure to its retry
 	retryAt    time.Time      // of the retry after a failure, or zero
 	failures   failureHistory
+	recheck    recheckPlan
 }
 
 // failureHistory tells a single outage from failures that keep returning.
@@ -133,6 +134,9 @@ func (s *schedule) wait(ctx context.Context) bool {
 				s.opened = time.Now()
 			}
 			c.wake(wokenByListener)
+		case <-c.recheck:
+			s.recheck = recheckPlan{at: time.Now(), delay: initialRetry}
+			return true
 		case <-c.reregistered:
 			if s.lastResult == catalog.Critical && !c.current().unconfirmed() { // an early probe would confirm a gap
 				s.pace.retry, s.due = initialRetry, s.soon()
@@ -151,6 +155,8 @@ func (s *schedule) trigger() trigger {
 		return byRequest
 	case !s.retryAt.IsZero() && !time.Now().Before(s.retryAt):
 		return byRetry
+	case s.recheck.dueBy(time.Now()):
+		return byRecheck
 	}
 	return byListener
 }
@@ -167,6 +173,7 @@ func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) 
 	}
 	s.failures.note(result, start, retrylessIntervals*s.pace.interval)
 	s.planRetry(start, result)
+	s.recheck = s.recheck.after(start, result, s.pace.interval)
 	s.arm(start)
 }
 
@@ -203,6 +210,9 @@ func (s *schedule) arm(last time.Time) {
 	}
 	if !s.retryAt.IsZero() && s.retryAt.Before(next) {
 		next = s.retryAt
+	}
+	if s.recheck.dueBy(next) {
+		next = s.recheck.at
 	}
 	s.check.next.Store(next.UnixNano())
 	s.timer.Reset(time.Until(next))

@@ -61,6 +61,7 @@ const (
 	byRequest          // hold, pid or pid_file
 	byListener         // the listener watch, or a retry that follows from it
 	byRetry            // after a confirmed failure; see [schedule.planRetry]
+	byRecheck          // see [Runner.Recheck]
 )
 
 const (
@@ -88,6 +89,10 @@ func (v checkState) next(res Result, at time.Time, by trigger, t thresholds) (_ 
 	result := res.Status
 	failed := result == catalog.Critical
 	mayBeShort := failed && (by == byListener || t.fast)
+
+	if failed && by == byRecheck {
+		return v, false
+	}
 
 	if v.unconfirmed() {
 		if mayBeShort && at.Sub(v.gapSince) < t.confirmsAfter(res) {
@@ -208,13 +213,15 @@ func (v checkState) output(result Result, t thresholds, limit int) string {
 }
 
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
-// `muster ready` recognizes a failed probe by this note.
+// `muster ready` of 0.4.0 recognizes a failed probe by this note.
 func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
 	switch {
 	case v.unconfirmed():
 		return "\n(unconfirmed: this may be a restart)"
 	case v.undamped == result:
 		return ""
+	case result == catalog.Critical && v.failures == 0:
+		return fmt.Sprintf("\n(%s: an extra probe after a drain does not count)", v.undamped)
 	case result == catalog.Critical:
 		return fmt.Sprintf("\n(%s: failure %d of %d in a row)", v.undamped, v.failures, t.criticals)
 	default:

@@ -204,6 +204,15 @@ type CheckStanding struct {
 	// Strain is set if a probe every second overtaxes the target: "rate-limited" if it answers with 429, and "slow" if
 	// it usually takes over half a second.
 	Strain string `json:",omitempty"`
+	// LastProbe is nil from agents up to 0.4.0.
+	LastProbe *LastProbe `json:",omitempty"`
+}
+
+// LastProbe is the latest probe of a check that has given a result. It is empty if there is none.
+type LastProbe struct {
+	Started time.Time `json:",omitzero"`
+	Age     string    `json:",omitempty"` // time since Started, as a Go duration
+	Result  string    `json:",omitempty"` // passing, warning or critical, before thresholds
 }
 
 // CheckTransition is one change of a check's status.

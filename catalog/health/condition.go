@@ -126,6 +126,8 @@ type Result struct {
 	Reply catalog.Status
 	// Restarted says that the target's listening socket has changed since the last result. Only checks of tags set it.
 	Restarted bool
+	// Probe is zero for a check that is not probed at an interval.
+	Probe catalog.LastProbe
 }
 
 // AppliesTo reports whether a result may change a check. An unconfirmed failure takes only its own instance out. A check

@@ -21,6 +21,7 @@ type trackedCheck struct {
 	criticalSince time.Time      // zero unless critical
 	reported      bool           // a result arrived, even if it changed nothing
 	resumed       time.Time      // when the status was restored from the previous process, or zero
+	lastProbe     catalog.LastProbe
 	transitions   []catalog.Transition
 	role          roleState // of the check of a tag
 }
@@ -89,6 +90,9 @@ func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 	row := *old.row
 	st := *old
 	st.row, st.reported = &row, true
+	if res.Probe.Result != "" {
+		st.lastProbe = res.Probe
+	}
 	if row.Status != res.Status {
 		st.seen, st.criticalSince = res.Seen, time.Time{}
 		st.transitions = catalog.AppendTransition(old.transitions, res.Seen, row.Status, res.Status, res.Output)

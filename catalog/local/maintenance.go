@@ -13,7 +13,7 @@ import (
 //
 // Maintenance is a check that stays critical, has the reason as its note, and survives a restart. It expires after
 // duration; zero means never. Turning it on again replaces the reason and the duration. Turning it off when it is off
-// does nothing.
+// does nothing. A drain ends at once, without the wait of [Editor.endMaintenance].
 func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
 	var until, deadline time.Time
 	if duration > 0 {
@@ -45,8 +45,8 @@ func (ed Editor) Drain(serviceID, reason string) (since time.Time, err error) {
 		if serviceID != "" && e.service(serviceID) == nil {
 			return unknownService(serviceID)
 		}
-		if e.check(def.ID) == nil {
-			e.putCheck(&check{def: def, from: fromDrain})
+		if c := e.check(def.ID); c == nil || c.ended != nil {
+			e.dirty.setCheck(def.ID, &check{def: def, from: fromDrain})
 		}
 		return nil
 	})
@@ -106,9 +106,17 @@ func (s *Store) expireMaintenance(now time.Time) {
 	}
 }
 
+// maintenanceID returns the ID of the maintenance check of an instance, or of the node if serviceID is empty.
+func maintenanceID(serviceID string) string {
+	if serviceID == "" {
+		return catalog.NodeMaintenance
+	}
+	return catalog.ServiceMaintenancePrefix + serviceID
+}
+
 func maintenanceCheck(serviceID, reason string, until time.Time) catalog.CheckDefinition {
 	d := catalog.CheckDefinition{
-		ID:     catalog.NodeMaintenance,
+		ID:     maintenanceID(serviceID),
 		Name:   "Node Maintenance Mode",
 		Status: catalog.Critical,
 		Notes:  reason,
@@ -118,7 +126,6 @@ func maintenanceCheck(serviceID, reason string, until time.Time) catalog.CheckDe
 	}
 	d.Notes = catalog.MaintenanceNotes(d.Notes, until)
 	if serviceID != "" {
-		d.ID = catalog.ServiceMaintenancePrefix + serviceID
 		d.Name = "Service Maintenance Mode"
 		d.ServiceID = serviceID
 	}
@@ -131,6 +138,7 @@ func maintenanceCheck(serviceID, reason string, until time.Time) catalog.CheckDe
 func (s *Store) Reap(now time.Time) []string {
 	s.SaveAgain()
 	s.expireMaintenance(now)
+	s.finishDrains()
 	s.failOutdated(now)
 	s.mu.Lock()
 	due := overdue(s.states, now)

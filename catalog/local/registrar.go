@@ -19,6 +19,7 @@ import (
 type Prober interface {
 	Change(defs []catalog.CheckDefinition, last map[string]catalog.Status, gone []string)
 	Registered(checkID string)
+	Recheck(checkID string)
 	RestartTTL(checkID string)
 	Update(checkID string, s catalog.Status, output string) error
 	Listener(checkID string) catalog.ListenerState
@@ -191,6 +192,10 @@ func (r *Registrar) UpdateTTL(checkID string, status catalog.Status, output stri
 
 // SetMaintenance implements httpapi.Registrations.
 func (r *Registrar) SetMaintenance(by *command.Author, serviceID string, on bool, reason string, lasts time.Duration) error {
+	if !on {
+		return r.endMaintenance(by, serviceID)
+	}
+
 	err := r.store.As(by).SetMaintenance(serviceID, on, reason, lasts)
 	if err == nil {
 		r.awaitService(serviceID)
@@ -200,7 +205,7 @@ func (r *Registrar) SetMaintenance(by *command.Author, serviceID string, on bool
 
 // MaintenanceRefusal implements httpapi.Registrations.
 func (r *Registrar) MaintenanceRefusal(serviceID string) string {
-	return r.syncer.refusalOf(serviceID, maintenanceCheck(serviceID, "", time.Time{}).ID)
+	return r.syncer.refusalOf(serviceID, maintenanceID(serviceID))
 }
 
 // Drain implements httpapi.Registrations.
@@ -268,7 +273,12 @@ func (r *Registrar) Report(checkID string, res health.Result) error {
 	if !catalog.IsTagCheck(checkID) {
 		r.failures.record(checkID, res)
 	}
-	return r.store.Report(checkID, res)
+
+	err := r.store.Report(checkID, res)
+	if c := r.store.Check(checkID); c != nil {
+		r.store.finishDrain(c.ServiceID)
+	}
+	return err
 }
 
 // ownWriteTimeout is how long a registration call waits for its change to appear in the catalog. After that the call

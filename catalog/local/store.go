@@ -371,6 +371,7 @@ func (s *Store) CheckState(checkID string) (result catalog.CheckState, ok bool) 
 		return catalog.CheckState{}, false
 	}
 	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.transitions}
+	result.LastProbe = st.lastProbe
 	if st.seen.IsZero() {
 		result.Since, result.OrBefore = st.since, true
 	}

@@ -39,6 +39,8 @@ type check struct {
 	// deadline is until by the monotonic clock, so that a jump of the wall clock ends no maintenance. It is zero for
 	// maintenance from before the agent's start.
 	deadline time.Time
+	// ended is set for a drain that only waits for probes.
+	ended *drainEnd
 }
 
 // table holds registrations by ID.

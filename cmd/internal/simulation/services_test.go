@@ -206,6 +206,9 @@ func (c *cluster) maintenance(s plan.Step) bool {
 		path, m.Until = fmt.Sprint(path, "&expires=", time.Duration(s.Time)), time.Now().Add(time.Duration(s.Time))
 	}
 	if c.accepted(h, h.call("PUT", path, ""), false) == model.Done {
+		if s.Off && h.saved.maintenance[s.Instance].drain {
+			c.world.DrainEnded(h.Label, s.Instance)
+		}
 		h.saved.maintenance[s.Instance] = m
 		c.registered(h)
 	}

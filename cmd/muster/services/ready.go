@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,14 +32,14 @@ func (s *commandSet) readyCommand() *cli.Command {
 		),
 		Action: func(c *cli.Context) error {
 			if c.IsSet("service") { // the control socket shows no instances
-				return s.AgentAction(ready)(c)
+				return s.AgentAction(s.ready)(c)
 			}
-			return s.ControlAction(ready)(c)
+			return s.ControlAction(s.ready)(c)
 		},
 	}
 }
 
-func ready(c *cli.Context, agent *client.Client) error {
+func (s *commandSet) ready(c *cli.Context, agent *client.Client) error {
 	id := c.String("service")
 	if c.IsSet("service") && id == "" { // a script's unset variable must not pass for a healthy instance
 		return console.Usagef(c, "-service is empty: write the ID of an instance")
@@ -55,7 +54,7 @@ func ready(c *cli.Context, agent *client.Client) error {
 		agentReady = agent.ReadyWithCurrentSettings
 	}
 
-	probes := newProbeWatch(limit)
+	probes := newProbeWatch(limit, s.Warnf)
 	return keepTrying(c.Context, limit, func(ctx context.Context) error {
 		if err := agentReady(ctx); err != nil || id == "" {
 			return err
@@ -104,26 +103,16 @@ func instanceReady(ctx context.Context, agent *client.Client, id string, probes 
 		return err
 	}
 
-	// This comes before the results are read, so that they include the probes that it has seen.
-	standings, err := agent.AgentStandings(ctx, "")
-	if err != nil {
-		return err
-	}
-	pending := probes.pending(own.ID, standings)
-
 	// The agent's own results come first. Just after a registration, DNS still has those of the former version.
-	checks, err := agent.AgentChecks(ctx, client.Query{})
+	asked := time.Now()
+	checks, err := agent.AgentStandings(ctx, "")
 	if err != nil {
 		return err
 	}
-	for _, key := range slices.Sorted(maps.Keys(checks)) {
-		switch k := checks[key]; {
-		case k.ServiceID != own.ID:
-		case k.Status == "critical":
-			return fmt.Errorf("%s is not ready: %s", id, failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes)))
-		case failedProbe.MatchString(k.Output):
-			return fmt.Errorf("%s is not ready: %s", id, failureText(k.CheckID, "failing", k.Output))
-		}
+
+	pending := probes.pending(own.ID, checks, asked)
+	if why := whyFailing(own.ID, checks); why != "" {
+		return fmt.Errorf("%s is not ready: %s", id, why)
 	}
 
 	e, err := agent.Explain(ctx, own.Service, "SRV", true) // SRV covers both IP families, and host names
@@ -138,6 +127,23 @@ func instanceReady(ctx context.Context, agent *client.Client, id string, probes 
 		return fmt.Errorf("%s is not ready: check %q has given no new result yet", id, pending)
 	}
 	return nil
+}
+
+// whyFailing describes a failing check of an instance, or returns "". Maintenance comes last, because after a drain it
+// only waits for another check.
+func whyFailing(instance string, checks []api.CheckStanding) (why string) {
+	for _, k := range checks {
+		switch {
+		case !judges(k, instance):
+		case k.Type == string(catalog.Maintenance):
+			why = failureText(k.CheckID, k.Status, k.Notes)
+		case k.Status == "critical":
+			return failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes))
+		case lastProbeFailed(k):
+			return failureText(k.CheckID, "failing", k.Output)
+		}
+	}
+	return why
 }
 
 // whyNotInDNS returns "" if DNS has the instance as the agent has it, and takes it for healthy.

@@ -18,8 +18,7 @@ import (
 func TestReadyForAnInstance(t *testing.T) {
 	const (
 		service = "GET /v1/agent/service/web-1"
-		checks  = "GET /v1/agent/checks"
-		probes  = "GET /v1/agent/checks/standing"
+		checks  = "GET /v1/agent/checks/standing"
 		dns     = "GET /v1/dns/explain?name=web&tcp=&type=SRV"
 	)
 	// with returns an explanation with the healthy instance. The fields replace those of that instance.
@@ -33,8 +32,8 @@ func TestReadyForAnInstance(t *testing.T) {
 		{"in the answer with a warning", dns, with(`"In": true, "Status": "warning"`), ""},
 		{"left out by a limit", dns, with(`"Verdict": "not-drawn"`), ""},
 		{"a stand-by", dns, with(`"Verdict": "stand-by"`), ""},
-		{"another instance fails", checks, `200 {"a": {"ServiceID": "web-2", "Status": "critical"}}`, ""},
-		{"DNS lacks the failure yet", checks, `200 {"a": {"CheckID": "a", "ServiceID": "web-1", "Status": "critical", "Output": "500"}}`,
+		{"another instance fails", checks, `200 [{"ServiceID": "web-2", "Status": "critical"}]`, ""},
+		{"DNS lacks the failure yet", checks, `200 [{"CheckID": "a", "ServiceID": "web-1", "Status": "critical", "Output": "500"}]`,
 			`check "a" is critical: 500`},
 		{"a guard keeps it in", dns, with(`"In": true, "Status": "critical", "Checks": [{"CheckID": "disk", "Status": "critical"}]`),
 			`check "disk" is critical`},
@@ -44,8 +43,14 @@ func TestReadyForAnInstance(t *testing.T) {
 		{"the former version", dns, with(`"In": true, "Port": 79`), "former port 79"},
 		{"a new tag", service, `200 {"ID": "web-1", "Service": "web", "Port": 80, "Tags": ["v2"]}`, `its tag "v2"`},
 		{"overridden tags", service, `200 {"ID": "web-1", "Service": "web", "Port": 80, "Tags": ["v2"], "EnableTagOverride": true}`, ""},
-		{"a failure below the threshold", checks,
-			`200 {"a": {"CheckID": "a", "ServiceID": "web-1", "Status": "passing", "Output": "500\n(passing: failure 1 of 3 in a row)"}}`,
+		{"a failure without output", checks,
+			`200 [{"CheckID": "a", "ServiceID": "web-1", "Status": "passing", "LastProbe": {"Result": "critical"}}]`,
+			`check "a" is failing`},
+		{"a drain waits for a check", checks,
+			`200 [{"ServiceID": "web-1", "Type": "maintenance", "Status": "critical"},
+			{"CheckID": "a", "ServiceID": "web-1", "LastProbe": {"Result": "critical"}}]`, `check "a" is failing`},
+		{"a failure below the threshold, at an older agent", checks,
+			`200 [{"CheckID": "a", "ServiceID": "web-1", "Status": "passing", "Output": "500\n(passing: failure 1 of 3 in a row)"}]`,
 			`check "a" is failing: 500`},
 		{"ACLs refuse it", dns, `200 {"Names": [{"Refused": ["ACL not found"]}]}`, "ACL not found"},
 		{"not registered", service, "404 unknown", `no instance with the ID "web-1"`},
@@ -54,8 +59,7 @@ func TestReadyForAnInstance(t *testing.T) {
 		responses := map[string]string{
 			"GET /v1/health/ready": "200 ready",
 			service:                `200 {"ID": "web-1", "Service": "web", "Port": 80}`,
-			checks:                 "200 {}",
-			probes:                 "200 []",
+			checks:                 "200 []",
 			dns:                    with(`"In": true`),
 		}
 		responses[c.request] = c.response
@@ -69,6 +73,20 @@ func TestReadyForAnInstance(t *testing.T) {
 }
 
 func TestReadyWaitsForANewProbe(t *testing.T) {
+	for _, c := range []struct{ name, age, pending string }{
+		{"no probe yet", "", "a"},
+		{"it began before the command", "5.1s", "a"},
+		{"it began after the command", "4.9s", ""},
+	} {
+		watch := newProbeWatch(time.Minute, t.Errorf)
+		checks := []api.CheckStanding{{CheckID: "a", ServiceID: "web", Interval: "10s", LastProbe: &api.LastProbe{Age: c.age}}}
+		if got := watch.pending("web", checks, watch.began.Add(5*time.Second)); got != c.pending {
+			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.pending)
+		}
+	}
+}
+
+func TestReadyWithAnOlderAgent(t *testing.T) {
 	soon, later := new(time.Unix(10, 0)), new(time.Unix(20, 0))
 
 	for _, c := range []struct {
@@ -85,13 +103,17 @@ func TestReadyWaitsForANewProbe(t *testing.T) {
 		{"a TTL check", "web-1", "", "passing", soon, soon, ""},
 		{"another instance", "web-2", "10s", "passing", soon, soon, ""},
 	} {
-		watch := newProbeWatch(time.Minute)
+		warnings := 0
+		watch := newProbeWatch(time.Minute, func(string, ...any) { warnings++ })
 		checks := []api.CheckStanding{{CheckID: "a", ServiceID: c.instance, Interval: c.interval, Status: c.was, Next: c.before}}
-		watch.pending("web-1", checks)
+		watch.pending("web-1", checks, time.Now())
 
 		checks[0].Status, checks[0].Next = "passing", c.after
-		if got := watch.pending("web-1", checks); got != c.pending {
+		if got := watch.pending("web-1", checks, time.Now()); got != c.pending {
 			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.pending)
+		}
+		if probed := c.instance == "web-1" && c.interval != ""; probed != (warnings == 1) {
+			t.Errorf("%s: %d warnings, want one for a probed check", c.name, warnings)
 		}
 	}
 }

@@ -8,7 +8,7 @@ in_dns() { dig_at 127.0.0.1 web.service.consul; }
 step 'a unit with the lines of use/maintenance.md'
 dpkg -i /packages/new/*.deb >/dev/null
 muster init >/dev/null
-echo '{"service": {"id": "web-1", "name": "web", "address": "192.0.2.80"}}' >/etc/muster.d/web.json
+echo '{"service": {"name": "web", "address": "192.0.2.80"}}' >/etc/muster.d/web.json
 systemctl reload muster
 {
   block_with /usr/share/doc/muster/use/maintenance.md ini ExecStartPost

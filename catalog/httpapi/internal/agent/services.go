@@ -254,7 +254,10 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 		CheckID: c.ID, Name: c.Name, Type: c.Type, ServiceID: c.ServiceID, ServiceName: c.ServiceName,
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener), Late: health.IsLate(c),
-		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain),
+		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain), LastProbe: &api.LastProbe{},
+	}
+	if p := s.LastProbe; p.Result != "" {
+		out.LastProbe = &api.LastProbe{Started: p.Started, Age: max(0, now.Sub(p.Started)).String(), Result: string(p.Result)}
 	}
 	if !next.IsZero() {
 		out.Next, out.NextIn = &next, roundDuration(next.Sub(now))
@@ -276,7 +279,9 @@ func roundDuration(d time.Duration) string {
 	return max(d, 0).Round(unit).String()
 }
 
-func sampleCheckState() api.CheckStanding { return api.CheckStanding{Next: &time.Time{}} }
+func sampleCheckState() api.CheckStanding {
+	return api.CheckStanding{Next: &time.Time{}, LastProbe: &api.LastProbe{}}
+}
 
 // agentCheckStates lists the states of this agent's checks, sorted by ID, and then those of its tag rules.
 func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, error) {

@@ -203,6 +203,22 @@ func (w *World) change(i *instance, now Registration) {
 	}
 }
 
+// DrainEnded says that the drain of an instance has ended, or that of the node if drained is empty. A working instance
+// returns with an extra probe. A broken one may stay in maintenance until a regular probe has failed.
+func (w *World) DrainEnded(label, drained string) {
+	for id, i := range w.hosts[label].instances {
+		if i.interval() == 0 || (drained != "" && drained != id) {
+			continue
+		}
+
+		wait := ChangeTime
+		if i.status.may(current, Critical) {
+			wait += i.interval()
+		}
+		i.maintenance.tolerate(wait, true)
+	}
+}
+
 // CanRevoke reports whether all agents have the registrations that use the revocable token, and no timer changes them.
 func (w *World) CanRevoke() bool {
 	for _, h := range w.hosts {

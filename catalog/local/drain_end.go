@@ -1,0 +1,193 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+)
+
+// A deployment replaces the program during a drain. Behind a proxy the agent sees no restart, so the checks still pass
+// by what the former program has answered. If the drain simply ended, DNS would hand out a program that is still
+// starting, or broken, until the next probe.
+//
+// So the instance stays in maintenance until each of its probed checks has judged the new program. The checks themselves
+// keep their status meanwhile, because a critical one would end sessions.
+
+// awaitsProbes is the reason of that maintenance.
+const awaitsProbes = "The drain is over, and the instance waits for its checks to pass again."
+
+// drainEnd says when a drain was ended, and by whom.
+type drainEnd struct {
+	at time.Time
+	by *command.Author
+}
+
+// endMaintenance turns the maintenance of an instance off, or that of the node if serviceID is empty. After a drain, it
+// returns the checks for whose probes instances now wait. The instances of a node wait one by one, so that a broken one
+// keeps no other out.
+func (ed Editor) endMaintenance(serviceID string) (awaited []*catalog.Check, err error) {
+	err = ed.change(func(e *edit) error {
+		if serviceID != "" && e.service(serviceID) == nil {
+			return unknownService(serviceID)
+		}
+
+		current := e.check(maintenanceID(serviceID))
+		if current == nil {
+			return nil
+		}
+		e.dropCheck(current.def.ID)
+
+		switch {
+		case current.from != fromDrain:
+		case serviceID != "":
+			awaited = ed.awaitProbes(e, serviceID)
+		default:
+			for id := range e.base.services {
+				awaited = append(awaited, ed.awaitProbes(e, id)...)
+			}
+		}
+		return nil
+	})
+	return awaited, err
+}
+
+// awaitProbes makes an instance wait for its probed checks, and returns them. It leaves other maintenance alone.
+func (ed Editor) awaitProbes(e *edit, serviceID string) (awaited []*catalog.Check) {
+	if other := e.check(maintenanceID(serviceID)); other != nil && other.ended == nil {
+		return nil
+	}
+
+	for _, st := range ed.store.probedChecksOf(serviceID) {
+		awaited = append(awaited, st.row)
+	}
+	if len(awaited) > 0 {
+		def := maintenanceCheck(serviceID, awaitsProbes, time.Time{})
+		e.dirty.setCheck(def.ID, &check{def: def, from: fromDrain, ended: &drainEnd{at: time.Now(), by: ed.by}})
+	}
+	return awaited
+}
+
+// probedChecksOf returns the checks of an instance that this agent probes at an interval, with those of its tags.
+func (s *Store) probedChecksOf(serviceID string) (out []*trackedCheck) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for id := range s.table.owned[serviceID] {
+		if st := s.states[id]; s.probed(st) && st.check.def.Kind().Probing() {
+			out = append(out, st)
+		}
+	}
+	return out
+}
+
+// drainEndOf returns nil unless an instance waits for its probes.
+func (s *Store) drainEndOf(serviceID string) *drainEnd {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if c := s.table.checks[maintenanceID(serviceID)]; c != nil {
+		return c.ended
+	}
+	return nil
+}
+
+// finishDrain ends the wait of an instance if all its checks have judged it.
+func (s *Store) finishDrain(serviceID string) {
+	if s.drainEndOf(serviceID) == nil { // most results need not wait for writeMu
+		return
+	}
+
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+
+	end := s.drainEndOf(serviceID)
+	if end == nil {
+		return
+	}
+	for _, st := range s.probedChecksOf(serviceID) {
+		if !st.judgedSince(end.at) {
+			return
+		}
+	}
+
+	e := s.table.edit()
+	e.by = end.by
+	e.dropCheck(maintenanceID(serviceID))
+	s.commit(e) // a drain has no file
+}
+
+// finishDrains ends the waits that no result ends, because the awaited checks are gone.
+func (s *Store) finishDrains() {
+	var waiting []string
+	s.mu.Lock()
+	for _, c := range s.table.checks {
+		if c.ended != nil {
+			waiting = append(waiting, c.def.ServiceID)
+		}
+	}
+	s.mu.Unlock()
+
+	for _, id := range waiting {
+		s.finishDrain(id)
+	}
+}
+
+// judgedSince reports whether a check's status is right for the program that has run since a time.
+//
+// A critical check keeps the instance out by itself until a probe succeeds. The maintenance must end then, or it would
+// hide a broken version from the alerts. A check with observers is only one vote, so it must succeed.
+func (st *trackedCheck) judgedSince(t time.Time) bool {
+	if st.lastProbe.Started.Before(t) {
+		return false
+	}
+
+	keepsOut := st.row.Status == catalog.Critical && st.row.Definition == nil
+	return keepsOut || st.lastProbe.Result.Healthy()
+}
+
+// verdictTimeout is how long the call that ends a drain waits for the probes. A working instance is then back when the
+// call returns, and a script can drain the next one.
+const verdictTimeout = time.Second
+
+// endMaintenance is [Editor.endMaintenance], and runs the probes.
+func (r *Registrar) endMaintenance(by *command.Author, serviceID string) error {
+	awaited, err := r.store.As(by).endMaintenance(serviceID)
+	if err != nil {
+		return err
+	}
+
+	for _, c := range awaited {
+		r.runner.Recheck(c.ID)
+	}
+	r.awaitVerdicts(awaited)
+
+	r.awaitCatalog(func(snap *state.Snapshot) bool {
+		unsynced := func(c *catalog.Check) bool { return !r.store.ServiceSynced(snap, c.ServiceID) }
+		return r.store.ServiceSynced(snap, serviceID) && !slices.ContainsFunc(awaited, unsynced)
+	})
+	return nil
+}
+
+func (r *Registrar) awaitVerdicts(awaited []*catalog.Check) {
+	over := time.NewTimer(verdictTimeout)
+	defer over.Stop()
+
+	for len(awaited) > 0 {
+		changed := r.store.Changed()
+		if r.store.drainEndOf(awaited[0].ServiceID) == nil {
+			awaited = awaited[1:]
+			continue
+		}
+
+		select {
+		case <-changed:
+		case <-over.C:
+			return
+		case <-r.done:
+			return
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/pkg/sockets"
+	"muster/metrics"
+	"muster/probes"
+)
+
+// deployment is a host with the instance web, which it probes every minute, and the instance plain, which has a TTL check.
+// It is also the network of the probes.
+type deployment struct {
+	sockets.Network
+	*host
+	program atomic.Value // "works", "fails" or "is slow"
+}
+
+func (d *deployment) Dial(ctx context.Context, _ *net.Dialer, _, _ string) (net.Conn, error) {
+	switch d.program.Load() {
+	case "fails":
+		return nil, errors.New("refused")
+	case "is slow":
+		select {
+		case <-time.After(5 * time.Second):
+		case <-ctx.Done():
+		}
+	}
+
+	conn, other := net.Pipe()
+	return conn, other.Close()
+}
+
+func newDeployment(t *testing.T) *deployment {
+	d := &deployment{host: newHost(t, 1)}
+	d.program.Store("works")
+
+	runner := probes.New(probes.Config{
+		Report: d.Report, State: d.state, Network: d,
+		Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).Checks,
+	})
+	t.Cleanup(runner.Close)
+	d.runner = runner
+
+	d.register(catalog.CheckDefinition{})
+	must(t, d.Register(nil, svc("plain", ttl("beat")), false))
+	d.do("1s")
+	return d
+}
+
+func (d *deployment) register(port catalog.CheckDefinition) {
+	port.ID = "port"
+	port.TCP = "192.0.2.1:80"
+	port.Interval = time.Minute
+	must(d.tb, d.Register(nil, svc("web", port), false))
+}
+
+// do takes steps, which are separated by commas.
+func (d *deployment) do(steps string) {
+	for step := range strings.SplitSeq(steps, ", ") {
+		verb, object, _ := strings.Cut(step, " ")
+		id := strings.TrimPrefix(object, "node")
+
+		var err error
+		switch verb {
+		case "it":
+			d.program.Store(object)
+		case "drain":
+			_, err = d.Drain(nil, id, "")
+		case "enable", "disable":
+			err = d.SetMaintenance(nil, id, verb == "enable", "", 0)
+		case "threshold":
+			d.register(catalog.CheckDefinition{FailuresBeforeCritical: 3})
+		case "observers":
+			d.register(catalog.CheckDefinition{Observers: 3})
+		case "remove":
+			err = d.DeregisterCheck(nil, id)
+			d.store.Reap(time.Now())
+		default:
+			var passes time.Duration
+			passes, err = time.ParseDuration(step)
+			time.Sleep(passes)
+		}
+		must(d.tb, err)
+		synctest.Wait()
+	}
+}
+
+// obstacles lists all maintenance, and the check of web if it is critical.
+func (d *deployment) obstacles() string {
+	var ids []string
+	for _, c := range d.Checks() {
+		if c.IsMaintenance() || (c.ID == "port" && c.Status == catalog.Critical) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return strings.Join(ids, " ")
+}
+
+func TestTheEndOfADrain(t *testing.T) {
+	const drained = "_service_maintenance:web"
+
+	for _, row := range []struct{ name, steps, want string }{
+		{"a good version is back at once", "drain web, disable web", ""},
+		{"the wait makes no check critical", "drain web, it fails, disable web, 50s", drained},
+		{"a slow start is noticed soon", "drain web, it fails, disable web, 1s, it works, 1s", ""},
+		{"a broken version becomes a failure", "drain web, it fails, disable web, 60s", "port"},
+		{"and returns when it works", "drain web, it fails, disable web, 60s, it works, 60s", ""},
+		{"a failure below the threshold", "threshold, drain web, it fails, disable web, 90s", drained},
+		{"a failure that is only one vote", "observers, drain web, it fails, disable web, 5m", drained + " port"},
+		{"a probe of the former program", "drain web, it is slow, 60s, it fails, disable web, 10s", drained},
+		{"a failure during the drain", "drain web, it fails, 60s, it works, disable web", ""},
+		{"ended twice", "drain web, it fails, disable web, disable web", drained},
+		{"drained again", "drain web, it fails, disable web, drain web, it works, 5m", drained},
+		{"maintenance replaces the wait", "drain web, it fails, disable web, enable web, it works, 5m", drained},
+		{"ordinary maintenance", "enable web, it fails, disable web", ""},
+		{"no probe", "drain plain, disable plain", ""},
+		{"the check is removed", "drain web, it fails, disable web, remove port", ""},
+		{"a node", "drain node, disable node", ""},
+		{"only the broken instance of a node waits", "drain node, it fails, disable node", drained},
+		{"an instance's drain outlasts the node's", "drain node, drain web, disable node, 5m", drained},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDeployment(t)
+				d.do(row.steps)
+				if got := d.obstacles(); got != row.want {
+					t.Errorf("after %s: %q is critical, want %q", row.steps, got, row.want)
+				}
+			})
+		})
+	}
+}
