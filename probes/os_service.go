@@ -49,8 +49,11 @@ func probeOSService(socket string, loop *crashLoop) probe {
 		}
 		defer bus.Close()
 		state, err := queryUnit(ctx, bus, unit)
+		if err != nil && ctx.Err() != nil {
+			err = ctx.Err() // the bus may only say that it is closed
+		}
 		if manager.restarts(err, time.Now()) {
-			return Result{Output: fmt.Sprintf("%s: %v", what, err)}
+			return Result{Output: errorResult(ctx, what, err).Output}
 		}
 		if err != nil {
 			return errorResult(ctx, what, err)
@@ -71,8 +74,8 @@ func probeOSService(socket string, loop *crashLoop) probe {
 // maxReexec is how long systemd may be off the bus before its checks fail.
 const maxReexec = 30 * time.Second
 
-// managerPresence recognizes `systemctl daemon-reexec`, which upgrades of packages run on many hosts at once. systemd then
-// leaves the bus for a moment, and drops the calls that it has not answered. Its units keep running.
+// managerPresence recognizes `systemctl daemon-reexec`, which upgrades of packages run on many hosts at once. systemd
+// then leaves the bus for a moment, and calls fail or get no answer. Its units keep running.
 type managerPresence struct {
 	seen      bool // systemd has been on this bus
 	goneSince time.Time
@@ -91,7 +94,9 @@ func (m *managerPresence) restarts(err error, now time.Time) bool {
 		m.seen = true
 	case "NameHasNoOwner", "ServiceUnknown":
 	default:
-		return false
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return false
+		}
 	}
 
 	if m.goneSince.IsZero() {

@@ -2,6 +2,7 @@ package probes
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"io"
@@ -242,6 +243,7 @@ func TestAReexecOfSystemdIsNoResult(t *testing.T) {
 		{"a lost reply", "NoReply ok", "R."},
 		{"off the bus for a moment", "ok NameHasNoOwner ServiceUnknown ok NoReply", ".RR.R"},
 		{"off the bus for good", "ok NoReply NameHasNoOwner NameHasNoOwner NameHasNoOwner", ".RRR."},
+		{"a call that nobody answers", "timeout ok timeout", "..R"},
 		{"a host without systemd", "NameHasNoOwner", "."},
 		{"another error", "ok AccessDenied", ".."},
 	} {
@@ -251,7 +253,11 @@ func TestAReexecOfSystemdIsNoResult(t *testing.T) {
 		got := ""
 		for reply := range strings.FieldsSeq(row.replies) {
 			var err error
-			if reply != "ok" {
+			switch reply {
+			case "ok":
+			case "timeout":
+				err = context.DeadlineExceeded
+			default:
 				err = dbus.Error{Name: "org.freedesktop.DBus.Error." + reply}
 			}
 			got += map[bool]string{false: ".", true: "R"}[manager.restarts(err, now)]

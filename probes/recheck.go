@@ -10,8 +10,8 @@ import (
 // Recheck tells the Runner that a check's program may have been replaced. The check is probed at once, and then as
 // often as a new one until a probe succeeds.
 //
-// The failures of these extra probes are reported, but change no status. A program may take five seconds to start between
-// two regular probes, and its sessions must not end because somebody waits for it.
+// The failures of these extra probes are reported, but change no status. A program may take five seconds to start
+// between two regular probes, and its sessions must not end because somebody waits for it.
 func (r *Runner) Recheck(checkID string) {
 	if c := r.check(checkID); c != nil {
 		notify.Signal(c.recheck)

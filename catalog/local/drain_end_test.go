@@ -17,8 +17,8 @@ import (
 	"muster/probes"
 )
 
-// deployment is a host with the instance web, which it probes every minute, and the instance plain, which has a TTL check.
-// It is also the network of the probes.
+// deployment is a host with the instance web, which it probes every minute, and the instance plain, which has a TTL
+// check. It is also the network of the probes.
 type deployment struct {
 	sockets.Network
 	*host

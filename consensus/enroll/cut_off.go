@@ -10,8 +10,9 @@ import (
 	"muster/consensus/gossip"
 )
 
-// Servers that lose their network see nearly all clients fall silent together, and must revoke none of them. But a pool of
-// CI runners also has far more dead hosts than live ones. Those have died one by one, so they count for nothing here.
+// Servers that lose their network see nearly all clients fall silent together, and must revoke none of them. But a pool
+// of CI runners also has far more dead hosts than live ones. Those have died one by one, so they count for nothing
+// here.
 
 const (
 	// minCutOff is the least number of silent clients that can mean that the servers are cut off.
@@ -75,8 +76,8 @@ func enrolledClients(snap *state.Snapshot) (clients []*enrolment.Host) {
 	return clients
 }
 
-// replacedOneByOne returns the keys of the dead clients after which another has joined, unless a crowd has died before that
-// one came. It reads the order from raft indexes, so a new leader knows it too.
+// replacedOneByOne returns the keys of the dead clients after which another has joined, unless a crowd has died before
+// that one came. It reads the order from raft indexes, so a new leader knows it too.
 func replacedOneByOne(snap *state.Snapshot, clients []*enrolment.Host) map[string]bool {
 	var arrivals []uint64
 	deaths := map[string]uint64{}

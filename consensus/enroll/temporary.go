@@ -29,7 +29,8 @@ func IsTemporary(err error) bool {
 }
 
 // busyIfHolderIsGone makes the refusal of a name temporary if it belongs to a client that has failed or left. A cloud
-// recreates a host under its old name, which is free once the former host is revoked. Only a valid invitation gets this far.
+// recreates a host under its old name, which is free once the former host is revoked. Only a valid invitation gets this
+// far.
 func (s *Server) busyIfHolderIsGone(snap *state.Snapshot, node string, refusal error) error {
 	holder, _ := snap.HostNamed(node)
 	if catalog.CodeOf(refusal) != catalog.Conflict || holder == nil || holder.Role != enrolment.Client {

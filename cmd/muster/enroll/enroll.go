@@ -123,7 +123,8 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
-			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `TIME` while the network, the servers or the clock are not ready, or a client that is gone has the name", DefaultText: "one attempt"},
+			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `TIME` while the network, the servers or the clock are not ready, " +
+				"or a client that is gone has the name", DefaultText: "one attempt"},
 			console.SwitchFlag("if-needed", "keep the key of a host that has enrolled, even if the invitation names its node"),
 			console.SwitchFlag("restore", "only restore a deleted enrolment.json, with the host's token. It needs no invitation"),
 			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},
