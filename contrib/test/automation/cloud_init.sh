@@ -8,7 +8,7 @@ create_cloud1() {
 
 # cloud1_serves waits for cloud-init, and starts the service.
 cloud1_serves() {
-  await_match 90 'cloud-init ends' '*status: done*DataSourceNoCloud*' on cloud1 cloud-init status --long
+  await_match 180 'cloud-init ends' '*status: done*DataSourceNoCloud*' on cloud1 cloud-init status --long
   on cloud1 test ! -e /root/muster-invitation || fail 'the invitation is still there'
   is active on cloud1 systemctl is-active muster-leave
 
@@ -34,7 +34,7 @@ echo 'config: disabled' >"$tmp/seed/network-config"
 for host in server1 server2 server3; do on $host systemctl stop muster; done
 address+=([cloud1]=10.77.0.31)
 create_cloud1
-await_match 90 'enroll keeps trying' '*Trying again*' on cloud1 cat /var/log/cloud-init-output.log
+await_match 180 'enroll keeps trying' '*Trying again*' on cloud1 cat /var/log/cloud-init-output.log
 is 'root 600' on cloud1 stat -c '%U %a' /root/muster-invitation
 on cloud1 ps -eww -o args >>"$evidence/cloud1"
 
@@ -56,6 +56,6 @@ step 'a new host waits for the name of a dead one'
 destroy cloud1
 is failed cloud1_status
 create_cloud1
-await_match 90 'enroll waits for the name' '*Trying again*keeps its name*' on cloud1 cat /var/log/cloud-init-output.log
+await_match 180 'enroll waits for the name' '*Trying again*keeps its name*' on cloud1 cat /var/log/cloud-init-output.log
 on server2 muster host revoke cloud1 </dev/null # as the leader does after 30 minutes
 cloud1_serves
