@@ -109,6 +109,10 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 	if kind == Unbound {
 		c.unboundConfig(r, t)
 	}
+	if kind == Resolved {
+		c.resolvedConfig(ctx, r, t)
+	}
+
 	first := rc.first()
 	if kind == Resolvconf {
 		c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks,", first, resolvConfPath), netip.AddrPortFrom(first, 53))
@@ -163,6 +167,28 @@ func (c *Checker) unboundConfig(r *Report, t *Target) {
 			remedy = fmt.Sprintf(`run "muster resolver apply", which updates %s`, z.file)
 		}
 		r.add("config", false, "one mistyped name can make unbound deny all of %s: %s", z.name, remedy)
+	}
+}
+
+// resolvedConfig adds a failed hop for each global server of systemd-resolved that stands beside muster, and lacks its
+// answer. The first name that muster refuses makes systemd-resolved change to that server, and it stays there.
+func (c *Checker) resolvedConfig(ctx context.Context, r *Report, t *Target) {
+	servers := c.Host.resolvedServers()
+	if !slices.ContainsFunc(servers, func(s globalServer) bool { return s.addr == t.Server }) {
+		return // a delegate or a link has the zone
+	}
+
+	for _, s := range servers {
+		if s.addr == t.Server {
+			continue
+		}
+
+		theirs, err := c.Query(ctx, s.addr, r.Name)
+		if err == nil && len(theirs.Addrs) > 0 && c.agrees(theirs.Addrs) { // another agent
+			continue
+		}
+		r.add("config", false, "%s has DNS=%s beside muster, so services are missing once systemd-resolved changes to "+
+			`that server: "muster resolver plan" says what to do`, s.file, recursorText(s.addr))
 	}
 }
 

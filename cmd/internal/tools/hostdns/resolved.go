@@ -63,6 +63,28 @@ func (h *Host) resolvedConf(muster netip.AddrPort) (c resolvedConf) {
 	return c
 }
 
+// globalServer is an entry of DNS=.
+type globalServer struct {
+	addr netip.AddrPort
+	file string
+}
+
+// resolvedServers returns the global servers that are in effect, with those of muster's own files.
+func (h *Host) resolvedServers() (servers []globalServer) {
+	for _, path := range h.resolvedFiles() {
+		text := strings.ReplaceAll(h.text(path), "\\\n", " ")
+		for _, value := range keyFileValues(text, "Resolve", "DNS") {
+			if value == "" {
+				servers = nil
+			}
+			for word := range strings.FieldsSeq(value) {
+				servers = append(servers, globalServer{serverAddr(word), path})
+			}
+		}
+	}
+	return slices.DeleteFunc(servers, func(s globalServer) bool { return !s.addr.IsValid() })
+}
+
 // serverAddr parses ADDRESS[:PORT][%INTERFACE][#NAME]. The result is invalid if systemd-resolved would ignore the text.
 func serverAddr(text string) netip.AddrPort {
 	text, _, _ = strings.Cut(strings.Trim(text, `"`), "#")

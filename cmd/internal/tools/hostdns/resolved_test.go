@@ -1,6 +1,8 @@
 package hostdns
 
 import (
+	"context"
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -48,6 +50,45 @@ func TestResolvedWithServers(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) || (p.Refused == "") != (len(p.Files) == 1) {
 			t.Errorf("%s: %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestCheckFindsASecondGlobalServer(t *testing.T) {
+	const (
+		main    = "/etc/systemd/resolved.conf"
+		later   = "/etc/systemd/resolved.conf.d/vpn.conf"
+		outside = "[Resolve]\nDNS=192.0.2.53\n"
+	)
+	joins := withHeader("[Resolve]\nDNS=127.0.0.1:8600\n")
+	replaces := withHeader("[Resolve]\nDNS=\nDNS=127.0.0.1:8600\n")
+	query := func(_ context.Context, server netip.AddrPort, _ string) (Reply, error) {
+		if server.String() == "192.0.2.53:53" {
+			return Reply{Rcode: "NXDOMAIN"}, nil
+		}
+		return Reply{Rcode: "NOERROR", Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}, nil
+	}
+
+	type files = map[string]string
+	for name, tt := range map[string]struct {
+		files files
+		ok    bool
+	}{
+		"muster is alone":           {files{resolvedPath: joins}, true},
+		"a server is added":         {files{resolvedPath: joins, main: outside}, false},
+		"muster has replaced it":    {files{resolvedPath: replaces, main: outside}, true},
+		"a later file adds it":      {files{resolvedPath: replaces, later: outside}, false},
+		"both are written by hand":  {files{main: outside + "DNS=127.0.0.1:8600\n"}, false},
+		"the other one is an agent": {files{resolvedPath: joins, main: "[Resolve]\nDNS=192.0.2.7:8600\n"}, true},
+		"a delegate has the zone":   {files{main: outside}, true},
+	} {
+		tt.files["/etc/resolv.conf"] = "nameserver 127.0.0.53\n"
+		c := &Checker{Host: newHost(t, tt.files), Query: query}
+		target := defaultTarget()
+
+		r, err := c.Check(t.Context(), &target, Resolved, ListenAddr(Resolved, nil), "web.service.consul")
+		if err != nil || r.OK != tt.ok {
+			t.Errorf("%s: %+v, %v; want OK to be %t", name, r, err, tt.ok)
 		}
 	}
 }
