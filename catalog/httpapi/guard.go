@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -73,6 +74,7 @@ func (s *Server) guard(r *http.Request) error {
 
 	// A page that rebinds its name to this agent knows no token.
 	if !endpoint.OverUnixSocket(r) && !s.hosts.Load().permits(r.Host) && !s.dispatcher.CarriesVerifiedToken(r) {
+		s.logRefusedHost(r)
 		return endpoint.Errorf(http.StatusMisdirectedRequest,
 			"this agent does not answer to the host name %.100q without a token that its ACLs can verify; "+
 				"use an IP address or localhost, or add the name to http_config.allowed_hosts", r.Host)
@@ -82,6 +84,15 @@ func (s *Server) guard(r *http.Request) error {
 		return errCrossSite(r)
 	}
 	return s.access.check(r)
+}
+
+// logRefusedHost tells the operator what programs such as Prometheus do not show. All names share one throttle, because
+// the caller chooses them.
+func (s *Server) logRefusedHost(r *http.Request) {
+	if suppressed, ok := s.refusedHosts.AllowKey(""); ok {
+		s.log.Warn("refused an HTTP request for a host name that http_config.allowed_hosts lacks",
+			"host", fmt.Sprintf("%.100s", r.Host), "from", r.RemoteAddr, "suppressed", suppressed)
+	}
 }
 
 // errCrossSite explains a refused write. Over plain HTTP, browsers send no Sec-Fetch-Site, so Origin is compared with

@@ -56,6 +56,18 @@ func TestHosts(t *testing.T) {
 	}
 }
 
+func TestRefusedHostIsLoggedOnce(t *testing.T) {
+	f := newFixture(t, nil)
+	for _, host := range []string{"localhost", "consul.example.com", "other.example.com"} {
+		f.do("GET", "/v1/status/leader", "", "Host: "+host)
+	}
+
+	log := f.log.String()
+	if strings.Count(log, "allowed_hosts lacks") != 1 || !strings.Contains(log, "host=consul.example.com") {
+		t.Errorf("want one warning, which names the first refused host:\n%s", log)
+	}
+}
+
 // allowsAll resolves tokens as a client without servers does under the down policy "allow".
 type allowsAll struct{ acl.Callers }
 

@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/throttle"
 	"muster/metrics"
 )
 
@@ -80,17 +81,18 @@ type Config struct {
 
 // Server serves the API on all its addresses.
 type Server struct {
-	cfg        Config
-	metrics    *metrics.HTTP
-	log        *slog.Logger
-	routes     []endpoint.Route
-	router     *endpoint.Router
-	dispatcher *endpoint.Dispatcher
-	hosts      atomic.Pointer[hostList]
-	access     access
-	limit      *connLimit
-	http       *http.Server
-	csrf       *http.CrossOriginProtection
+	cfg          Config
+	metrics      *metrics.HTTP
+	log          *slog.Logger
+	routes       []endpoint.Route
+	router       *endpoint.Router
+	dispatcher   *endpoint.Dispatcher
+	hosts        atomic.Pointer[hostList]
+	refusedHosts throttle.Log
+	access       access
+	limit        *connLimit
+	http         *http.Server
+	csrf         *http.CrossOriginProtection
 
 	listenMu sync.Mutex // guards changes of the listeners, and closed
 	plain    *listeners
@@ -119,6 +121,8 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		access:   access{blocked: cfg.BlockedPaths, writers: cfg.WritesFrom},
 		csrf:     http.NewCrossOriginProtection(),
 		endWaits: endWaits,
+
+		refusedHosts: throttle.Log{Interval: time.Minute},
 	}
 	s.AllowHosts(cfg.AllowedHosts)
 	s.dispatcher = newDispatcher(cfg, deps, closing)
