@@ -80,6 +80,11 @@ func (c *Client) NodeChecks(ctx context.Context, node string, q Query) ([]api.He
 	return get[[]api.HealthCheck](ctx, c, "/v1/health/node/", node, q.values())
 }
 
+// ChecksIn returns the checks of all nodes that have a status, which may be "any".
+func (c *Client) ChecksIn(ctx context.Context, status string, q Query) ([]api.HealthCheck, error) {
+	return get[[]api.HealthCheck](ctx, c, "/v1/health/state/", status, q.values())
+}
+
 // Leader returns the raft leader as host:port, or "" if none is known.
 func (c *Client) Leader(ctx context.Context) (string, error) {
 	return get[string](ctx, c, "/v1/status/leader", "", nil)

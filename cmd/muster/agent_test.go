@@ -77,6 +77,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		args, stdin string
 		stdout      string // a regular expression
 		code        int
+		advises     bool // it writes to stderr although it succeeds
 	}{
 		{args: "members", stdout: `(?s)^Node .*\nn1  +127\.0\.0\.1:\d+  alive   server  ` + regexp.QuoteMeta(readBuildInfo().Version) + ` .*dc1\n$`},
 		{args: "kv put -flags 7 a/b one", stdout: "Success"},
@@ -94,7 +95,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		{args: "services register -name bad -port 70000", code: 1},
 		{args: "services register -name tagged -tag v1 -meta a=b -port 81", stdout: "tagged"},
 		{args: "maint -enable -reason why -service w/1", stdout: `"w/1" is now enabled`},
-		{args: "maint", stdout: `ID:     w/1\n  Reason: why`},
+		{args: "maint", stdout: `ID:     w/1\n  Reason: why`, advises: true},
 		{args: "maint -disable -service w/1", stdout: "disabled"},
 		{args: "services deregister -id w/1", stdout: "^Deregistered service: w/1\n$"},
 		{args: "services deregister -id w/1", code: 1},
@@ -119,7 +120,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		{args: "reload", stdout: "^Configuration reloaded"},
 	} {
 		stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"MUSTER_HTTP_ADDR": addr}, consoletest.SplitArgs(tc.args)...)
-		if code != tc.code || !regexp.MustCompile(tc.stdout).MatchString(stdout) || (code == 0) != (stderr == "") {
+		if code != tc.code || !regexp.MustCompile(tc.stdout).MatchString(stdout) || (code == 0 && !tc.advises) != (stderr == "") {
 			t.Errorf("%s: exit code %d, want %d\n%s\nwant %s\nstderr: %s", tc.args, code, tc.code, stdout, tc.stdout, stderr)
 		}
 	}

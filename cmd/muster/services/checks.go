@@ -28,6 +28,7 @@ func (s *commandSet) checksCommand() *cli.Command {
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "service", Usage: "list only checks of service `NAME`, or of the instance with that id"},
 			&cli.StringFlag{Name: "status", Usage: "list only checks with `STATUS`: passing, warning, critical"},
+			console.SwitchFlag("all", "list the checks of all hosts, as the catalog has them"),
 			console.FilterFlag(), console.FormatFlag(),
 		),
 		Action: s.checks,
@@ -49,23 +50,37 @@ func (s *commandSet) checks(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+
+	if c.Bool("all") {
+		return s.checksOfAllHosts(c, agent)
+	}
+
 	all, err := agent.AgentStandings(c.Context, c.String("filter"))
 	if err != nil {
 		return err
 	}
 	checks := slices.DeleteFunc(all, func(k api.CheckStanding) bool {
-		return status != "" && k.Status != status || service != "" && !strings.EqualFold(k.ServiceName, service) && k.ServiceID != service
+		return (status != "" && k.Status != status) || !selectsService(service, k.ServiceName, k.ServiceID)
 	})
-	slices.SortStableFunc(checks, func(a, b api.CheckStanding) int {
-		return cmp.Compare(slices.Index(severities[:], a.Status), slices.Index(severities[:], b.Status))
-	})
-	return s.Show(c, checks, func(w io.Writer) {
+	slices.SortStableFunc(checks, func(a, b api.CheckStanding) int { return worstFirst(a.Status, b.Status) })
+
+	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
 		if len(checks) == 0 {
-			fmt.Fprintln(s.Stderr, s.NoResults("No checks match."))
-			return
+			fmt.Fprintln(advice, s.NoResults("No checks match."))
+		} else {
+			console.Table(w, dropEmptyColumns(checkRows(checks)))
 		}
-		console.Table(w, dropEmptyColumns(checkRows(checks)))
+		fmt.Fprintf(advice, "This covers only %s. For all hosts: muster checks -all\n", hostOf(c, agent))
 	})
+}
+
+// selectsService reports whether the value of -service selects an instance.
+func selectsService(wanted, name, id string) bool {
+	return wanted == "" || strings.EqualFold(name, wanted) || id == wanted
+}
+
+func worstFirst(a, b string) int {
+	return cmp.Compare(slices.Index(severities[:], a), slices.Index(severities[:], b))
 }
 
 func checkRows(checks []api.CheckStanding) [][]string {

@@ -25,8 +25,9 @@ func (s *commandSet) maintCommand() *cli.Command {
 		Description: "Without flags, list the holds and what is in maintenance at the agent. -enable and -disable act on the\n" +
 			"agent's own node or instance. With -node, -service-name, -tag, -node-meta, -region or -zone they set or\n" +
 			"lift a hold. The servers store it, and it takes out all instances that match all of these, now or later.\n" +
-			"With -format json, the list has only the agent's own maintenance. Add -holds for the holds.",
+			"With -format json, the list lacks the holds. Use -holds for those.",
 		Flags: console.AgentFlags(append(holdFlags(),
+			console.SwitchFlag("all", "list the maintenance of all hosts, as the catalog has it"),
 			console.SwitchFlag("enable", "turn maintenance on"),
 			console.SwitchFlag("disable", "turn maintenance off"),
 			&cli.StringFlag{Name: "reason", Usage: "with -enable, `TEXT` that says why"},
@@ -44,6 +45,8 @@ func (s *commandSet) maint(c *cli.Context) error {
 	switch {
 	case c.NArg() > 0:
 		return console.CheckArgs(c, 0, 0)
+	case c.Bool("all") && (enable || disable || listsHolds):
+		return console.Usagef(c, "-all cannot be combined with -enable, -disable or -holds")
 	case enable && disable:
 		return console.Usagef(c, "-enable and -disable cannot be combined")
 	case c.String("reason") != "" && !enable:
@@ -72,6 +75,8 @@ func (s *commandSet) maint(c *cli.Context) error {
 		return s.changeHold(c, agent)
 	case listsHolds:
 		return s.listHolds(c, agent)
+	case c.Bool("all"):
+		return s.maintOfAllHosts(c, agent)
 	case !enable && !disable:
 		return s.maintList(c, agent)
 	}
@@ -108,13 +113,15 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 	}
 	return s.ShowWithAdvice(c, found, func(w, advice io.Writer) {
 		holds, known := s.availableHolds(c, agent)
-		none := "Nothing is in maintenance."
+		none := "Nothing is in maintenance here."
 		if !known {
 			none = "The agent has no maintenance of its own. A hold may still apply."
 		}
 		if len(found)+len(holds) == 0 {
 			fmt.Fprintln(advice, s.NoResults(none))
 		}
+		fmt.Fprintf(advice, "Apart from holds, this covers only %s. For all hosts: muster maint -all\n", hostOf(c, agent))
+
 		printHolds(w, holds)
 		for i, check := range found {
 			if i+len(holds) > 0 {

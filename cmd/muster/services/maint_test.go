@@ -12,7 +12,7 @@ func TestMaint(t *testing.T) {
 		"_node_maintenance":{"Node":"n1","CheckID":"_node_maintenance","Notes":"kernel"},
 		"other":{"CheckID":"other"}}`, "GET /v1/holds?stale=": "404 an older agent"}
 	for _, e := range []consoletest.Example{
-		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=", Stderr: "Holds are not listed", Stdout: `
+		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=\nGET /v1/agent/self", Stderr: "Holds are not listed", Stdout: `
 Node:
   Name:   n1
   Reason: kernel
@@ -21,8 +21,8 @@ Service:
   ID:     web
   Reason: disk
 `},
-		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", "GET /v1/holds?stale=": "200 []"}, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=",
-			Stderr: "Nothing is in maintenance.\n"},
+		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", "GET /v1/holds?stale=": "200 []"}, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=\nGET /v1/agent/self",
+			Stderr: "Nothing is in maintenance here.\nApart from holds, this covers only the agent at "},
 		{Args: "maint -format json", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "[]\n"},
 		{Args: "maint -enable -reason new_disk", Responses: map[string]string{"PUT /v1/agent/maintenance?enable=true&reason=new+disk": "200 "},
 			Requests: "PUT /v1/agent/maintenance?enable=true&reason=new+disk", Stdout: "Node maintenance is now enabled\n"},

@@ -1,0 +1,38 @@
+package services
+
+import (
+	"testing"
+
+	"muster/cmd/muster/console/consoletest"
+)
+
+func TestListsOfAllHosts(t *testing.T) {
+	const (
+		every    = "GET /v1/health/state/any?stale="
+		critical = "GET /v1/health/state/critical?stale="
+		holds    = "GET /v1/holds?stale="
+		list     = `200 [
+			{"Node": "c1", "CheckID": "up", "ServiceID": "web1", "ServiceName": "web", "Status": "passing"},
+			{"Node": "c2", "CheckID": "up", "ServiceID": "web2", "ServiceName": "web", "Status": "critical", "Output": "503"},
+			{"Node": "c3", "CheckID": "_node_maintenance", "Status": "critical", "Notes": "kernel"},
+			{"Node": "c4", "CheckID": "_service_maintenance:db", "ServiceID": "db", "Status": "critical", "Notes": "disk"}]`
+	)
+	answers := map[string]string{every: list, critical: list, holds: "200 []"}
+
+	for _, e := range []consoletest.Example{
+		{Args: "checks -all -service web", Responses: answers, Requests: every, Stdout: `
+Node  Check  Service  Status    Output
+c2    up     web2     critical  503
+c1    up     web1     passing
+`},
+		{Args: "checks -all -status critical -service api", Responses: answers, Requests: critical, Stderr: "on any host"},
+		{Args: "maint -all", Responses: answers, Requests: critical + "\n" + holds, Stdout: `
+Node  Instance  Reason
+c3    (all)     kernel
+c4    db        disk
+`},
+		{Args: "maint -all -disable", Code: 2, Stderr: "-all cannot be combined"},
+	} {
+		e.Check(t, program)
+	}
+}
