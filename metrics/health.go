@@ -15,6 +15,7 @@ type Health struct {
 	// Server says that the rest is set. Clients export nothing about other hosts.
 	Server      bool
 	Services    []Service
+	Roles       []Role
 	Maintenance []Maintenance
 }
 
@@ -35,6 +36,13 @@ type Service struct {
 	Status                                         Status
 	Passing, Warning, Critical, Maintenance, InDNS int
 	Late                                           int // among Passing and Warning
+}
+
+// Role is an exclusive tag of a service. Its statuses mean held, in maintenance and vacant.
+type Role struct {
+	Service, Tag string
+	Hidden       bool
+	Status       Status
 }
 
 // Check is one check of this agent. Service is empty for a check of the node.
@@ -62,10 +70,12 @@ type subject interface {
 }
 
 func (s Service) hidden() bool     { return s.Hidden }
+func (r Role) hidden() bool        { return r.Hidden }
 func (c Check) hidden() bool       { return c.Hidden }
 func (m Maintenance) hidden() bool { return m.Hidden }
 
 func (s Service) urgency() int   { return 2*int(s.Status) + min(s.Critical+s.Warning+s.Late, 1) }
+func (r Role) urgency() int      { return int(r.Status) }
 func (c Check) urgency() int     { return int(c.Status) }
 func (Maintenance) urgency() int { return 0 }
 
@@ -86,12 +96,13 @@ func split[S subject](all []S, limit int) (named, hidden, excess []S) {
 	return named[:limit], hidden, named[limit:]
 }
 
-// families returns the series, with at most limit names each of services, checks and maintenance.
+// families returns the series, with at most limit names each of services, tags, checks and maintenance.
 func (h Health) families(datacenter string, limit int) []*dto.MetricFamily {
 	all := checkFamilies(h.Checks, limit)
 	if h.Server {
 		dc := label("datacenter", datacenter)
 		all = append(all, serviceFamilies(h.Services, dc, limit)...)
+		all = append(all, roleFamilies(h.Roles, dc, limit)...)
 		all = append(all, maintenanceFamily(h.Maintenance, dc, limit))
 	}
 	return slices.DeleteFunc(all, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 })
@@ -127,6 +138,24 @@ func serviceFamilies(services []Service, dc *dto.LabelPair, limit int) []*dto.Me
 		addGauge(unnamed, count(excess, has), dc, label("reason", "limit"), label("status", word))
 	}
 	return []*dto.MetricFamily{instances, inDNS, late, status, unnamed}
+}
+
+func roleFamilies(roles []Role, dc *dto.LabelPair, limit int) []*dto.MetricFamily {
+	status := gauges("muster_tag_status",
+		"0 if a healthy instance has an exclusive tag, 1 if none has because of maintenance, else 2 (vacant). "+
+			"Only on servers.")
+	unnamed := gauges("muster_tags_vacant_unnamed",
+		"Vacant exclusive tags without series, for the same reasons as services. Only on servers.")
+
+	named, hidden, excess := split(roles, limit)
+	for _, r := range named {
+		addGauge(status, int(r.Status), dc, label("service", r.Service), label("tag", r.Tag))
+	}
+
+	isVacant := func(r Role) bool { return r.Status == Critical }
+	addGauge(unnamed, count(hidden, isVacant), dc, label("reason", "hidden"))
+	addGauge(unnamed, count(excess, isVacant), dc, label("reason", "limit"))
+	return []*dto.MetricFamily{status, unnamed}
 }
 
 func checkFamilies(checks []Check, limit int) []*dto.MetricFamily {

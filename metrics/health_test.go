@@ -31,6 +31,12 @@ func TestSeriesOfHealth(t *testing.T) {
 			{Name: "secret", Status: Critical, Hidden: true},
 			{Name: "web", Status: Warning, Passing: 1, Warning: 2, Critical: 4, Maintenance: 5, InDNS: 3, Late: 2},
 		},
+		Roles: []Role{
+			{Service: "cache", Tag: "primary"},
+			{Service: "db", Tag: "primary", Status: Critical},
+			{Service: "db", Tag: "writer", Status: Critical},
+			{Service: "secret", Tag: "primary", Status: Critical, Hidden: true},
+		},
 		Maintenance: []Maintenance{{Kind: "hold", Name: "zone=a"}, {Kind: "node", Name: "n1"}, {Kind: "node", Name: "secret", Hidden: true}},
 	}
 	client := Health{Checks: []Check{
@@ -61,6 +67,10 @@ services_unnamed{reason="hidden",status="down"} 1`},
 services_unnamed{reason="limit",status="up"} 2
 services_unnamed{reason="limit",status="degraded"} 1
 services_unnamed{reason="limit",status="down"} 1`},
+		{"vacant tags come first", server, 1, `tag_status|tags_vacant`, `
+tag_status{service="db",tag="primary"} 2
+tags_vacant_unnamed{reason="hidden"} 1
+tags_vacant_unnamed{reason="limit"} 1`},
 		{"maintenance", server, 1, `maintenance`, `
 maintenance_without_end{kind="hold",name="zone=a"} 1
 maintenance_without_end{kind="hold",name=""} 0

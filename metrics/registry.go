@@ -53,12 +53,13 @@ type Registry struct {
 	ownDelay   func() time.Duration
 }
 
-// Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
+// Build describes the running binary. Its fields, except Datacenter and Node, are the labels of muster_build_info.
 type Build struct {
 	Version    string
 	Revision   string
 	GoVersion  string
 	Datacenter string // labels the series about the whole datacenter
+	Node       string // the label of muster_agent_info
 }
 
 // New returns a registry with every series at zero.
@@ -99,7 +100,14 @@ func New(build Build) *Registry {
 		Help: "Always 1; the labels say what is running.",
 	}, []string{"version", "revision", "go_version"})
 	info.WithLabelValues(build.Version, build.Revision, build.GoVersion).Set(1)
-	reg.MustRegister(info, r.newOwnDelay(), collectors.NewGoCollector(),
+
+	agent := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "muster_agent_info",
+		Help: "Always 1; the label is the name of this agent's node.",
+	}, []string{"node"})
+	agent.WithLabelValues(label("node", build.Node).GetValue()).Set(1)
+
+	reg.MustRegister(info, agent, r.newOwnDelay(), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }

@@ -23,7 +23,10 @@ func withUnused() *Registry {
 }
 
 // oneOfEach makes a scrape export all series about services and checks.
-var oneOfEach = Health{Server: true, Services: []Service{{Name: "web"}}, Checks: []Check{{Service: "web", ID: "up"}}}
+var oneOfEach = Health{
+	Server: true, Services: []Service{{Name: "web"}}, Checks: []Check{{Service: "web", ID: "up"}},
+	Roles: []Role{{Service: "web", Tag: "primary"}},
+}
 
 // row formats a metric family as a row of the manual's table.
 func row(f *dto.MetricFamily) string {

@@ -55,6 +55,9 @@ func (i Instance) reportedStatus() catalog.Status {
 	return catalog.Passing
 }
 
+// Healthy counts the instances that are in by their own status.
+func (c Census) Healthy() int { return c.Passing + c.Warning + c.Critical - c.Failing }
+
 // Status is Critical if all instances fail, Warning if more than half do, and otherwise Passing. Instances in
 // maintenance do not count.
 func (c Census) Status() catalog.Status {

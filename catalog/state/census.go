@@ -6,6 +6,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/internal/packed"
+	"muster/catalog/tags"
 )
 
 // Census is the health of all services.
@@ -21,6 +22,8 @@ type ServiceCensus struct {
 	health.Census
 	// EndlessMaintenance counts the instances that have maintenance of their own without an end. Holds do not count.
 	EndlessMaintenance int
+	// Troubled is false if every instance passes, is prompt, and has an agent that reports.
+	Troubled bool
 }
 
 // Census counts the instances of all services. It ignores ACLs.
@@ -58,12 +61,49 @@ func (s *Snapshot) Census() Census {
 			is = health.Of(packed.UnpackInstance(row), checks, tablesOf(s).transition(node, id))
 		}
 		groups = addToGroups(groups, is)
+		service.Troubled = service.Troubled || len(checks) > 0
 		if slices.ContainsFunc(checks, isEndlessForInstance) {
 			service.EndlessMaintenance++
 		}
 	}
 	finishService()
 	return out
+}
+
+// RoleCensus says whether an exclusive tag has a healthy holder.
+type RoleCensus struct {
+	tags.Role
+	Occupancy tags.Occupancy
+}
+
+// RoleCensus returns all exclusive tags, sorted. It ignores ACLs.
+func (s *Snapshot) RoleCensus() []RoleCensus {
+	t := tablesOf(s)
+	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
+
+	var roles []tags.Role
+	for i := range t.instances.rows(instancesWithTagRules, nil) {
+		roles = tags.AppendRoles(roles, i.Name, i.TagRules)
+	}
+
+	var out []RoleCensus
+	var candidates []tags.Candidate
+	service := ""
+	for _, role := range tags.Distinct(roles) {
+		if role.Service != service { // a service with shards has many roles
+			service = role.Service
+			candidates = t.candidatesOf(service)
+		}
+		out = append(out, RoleCensus{role, tags.OccupancyOf(role.Tag, candidates, settings)})
+	}
+	return out
+}
+
+func (t *tables) candidatesOf(service string) (all []tags.Candidate) {
+	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
+		all = append(all, tags.Candidate{Instance: i, Health: t.healthOf(i)})
+	}
+	return all
 }
 
 // troubledHost holds the checks on a node that set an instance apart from one without checks.

@@ -88,7 +88,7 @@ func TestCensusFindsMaintenanceWithoutEnd(t *testing.T) {
 	if got := s.Snapshot().Census().EndlessMaintenance; !slices.Equal(got, []string{"n1"}) {
 		t.Errorf("nodes: %q", got)
 	}
-	want := []ServiceCensus{{"db", health.Census{Maintenance: 1}, 0}, {"web", health.Census{Maintenance: 2}, 1}}
+	want := []ServiceCensus{{"db", health.Census{Maintenance: 1}, 0, true}, {"web", health.Census{Maintenance: 2}, 1, true}}
 	if got := s.Snapshot().Census().Services; !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -29,6 +29,35 @@ groups:
           max by (job, cluster, datacenter, reason, status)
           (muster_services_unnamed and on (job, cluster, instance) muster:current_server)
 
+      - record: muster:service_down
+        expr: muster:service_status == bool 2
+
+      - record: muster:service_late
+        expr: >-
+          max by (job, cluster, datacenter, service) (
+          label_replace(muster_service_instances_late > bool 0, "service", "$1", "exported_service", "(.+)")
+          and on (job, cluster, instance) muster:current_server)
+
+      # 1 if an instance is critical, late, or out of DNS for any other reason than maintenance.
+      - record: muster:service_impaired
+        expr: >-
+          max by (job, cluster, datacenter, service) (label_replace(
+          sum without (status) (muster_service_instances{status="critical"}) + muster_service_instances_late
+          + sum without (status) (muster_service_instances{status!="maintenance"}) - muster_service_instances_in_dns
+          > bool 0, "service", "$1", "exported_service", "(.+)")
+          and on (job, cluster, instance) muster:current_server)
+
+      # One series for each exclusive tag: 0 held, 1 in maintenance, 2 vacant.
+      - record: muster:tag_status
+        expr: >-
+          max by (job, cluster, datacenter, service, tag) (
+          label_replace(muster_tag_status, "service", "$1", "exported_service", "(.+)")
+          and on (job, cluster, instance) muster:current_server)
+
+      # The same for the tags that have had a holder. A datacenter with only replicas never has one, and that is no outage.
+      - record: muster:used_tag_status
+        expr: muster:tag_status == 0 or (muster:tag_status and last_over_time(muster:used_tag_status[6h]))
+
       - alert: MusterServiceDown
         expr: muster:service_status == 2 or muster:services_unnamed{status="down"} > 0
         for: 1m
@@ -38,7 +67,7 @@ groups:
             {{ $labels.datacenter }}: {{ with $labels.service }}{{ . }} has{{ else }}{{ $value }} unnamed services have{{ end }}
             no healthy instance
           description: >-
-            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks{{ end }} shows the checks that fail.
+            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks -all{{ end }} shows the checks that fail.
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
 
       - alert: MusterServiceDegraded
@@ -54,8 +83,60 @@ groups:
             {{ $labels.datacenter }}: More than half of the instances of
             {{ with $labels.service }}{{ . }}{{ else }}{{ $value }} unnamed services{{ end }} fail
           description: >-
-            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks{{ end }} shows the checks that fail.
+            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks -all{{ end }} shows the checks that fail.
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedegraded"
+
+      - alert: MusterTagVacant
+        expr: >-
+          (muster:used_tag_status == 2 unless on (job, cluster, datacenter, service)
+          ALERTS{alertname="MusterServiceDown", alertstate="firing"})
+          or max by (job, cluster, datacenter, reason)
+          (muster_tags_vacant_unnamed and on (job, cluster, instance) muster:current_server) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.datacenter }}: No healthy instance {{ with $labels.tag }}of {{ $labels.service }} has the tag
+            {{ . }}{{ else }}has {{ $value }} unnamed exclusive tags{{ end }}
+          description: >-
+            Start the primary, or promote a replica.
+            {{ with $labels.tag }}muster why {{ $labels.service }}{{ else }}muster top{{ end }} shows the instances.
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
+
+      - alert: MusterServiceFlapping
+        # In a crash loop, each good sample restarts the wait of MusterServiceDown. Five changes are three outages.
+        expr: >-
+          changes(muster:service_down[15m]) >= 5
+          unless on (job, cluster, datacenter, service) ALERTS{alertname="MusterServiceDegraded", alertstate="firing"}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.datacenter }}: {{ $labels.service }} keeps losing all of its healthy instances"
+          description: "muster history {{ $labels.service }} shows each failure."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceflapping"
+
+      - alert: MusterServiceLate
+        # An instance that fails some of its probes is late and critical in turn.
+        expr: avg_over_time(muster:service_impaired[5m]) > 0.5 and avg_over_time(muster:service_late[5m]) > 0.2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.datacenter }}: Instances of {{ $labels.service }} are slow, or fail some of their probes"
+          description: "DNS leaves them out while enough others are prompt. muster why {{ $labels.service }} names them."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicelate"
+
+      - alert: MusterServiceImpaired
+        # The average also finds one instance in a crash loop. The services of the agents themselves have other alerts.
+        expr: >-
+          avg_over_time(muster:service_impaired{service!~"consul|muster"}[5m]) > 0.25
+          unless on (job, cluster, datacenter, service)
+          ALERTS{alertname=~"MusterService(Down|Degraded|Flapping|Late)|MusterTagVacant", alertstate="firing"}
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.datacenter }}: Some instances of {{ $labels.service }} have failed for half an hour"
+          description: "muster why {{ $labels.service }} names them."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceimpaired"
 
       - alert: MusterMaintenanceForgotten
         # The range keeps the day from starting again when the only server restarts.
@@ -66,7 +147,7 @@ groups:
           summary: >-
             {{ $labels.datacenter }}: Maintenance without an end has lasted over a day:
             {{ $labels.kind }} {{ or $labels.name "(unnamed)" }}
-          description: "End it with muster maint -disable, or give it an end with muster maint -enable -for DURATION."
+          description: "muster maint -all lists it. End it with -disable, or give it an end with -enable -for DURATION."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustermaintenanceforgotten"
 
   - name: muster
@@ -78,12 +159,20 @@ groups:
           or on (job, cluster, instance) muster_raft_is_leader
           or on (job, cluster, instance) (muster:was_leader and on (job, cluster, instance) up == 0)
 
+      # The name of each agent's host, also while the agent is down. Summaries look it up. As a label it would start each
+      # alert anew when an agent is upgraded from 0.4.0, which does not export it.
+      - record: muster:host
+        expr: muster_agent_info or on (job, cluster, instance) (muster:host and on (job, cluster, instance) up == 0)
+
       - alert: MusterDown
         expr: up{job=~"muster.*"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The muster agent at {{ $labels.instance }} does not answer"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The muster agent at {{ $labels.instance }} does not answer
           description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
 
@@ -98,10 +187,15 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternotargets"
 
       - alert: MusterNoLeader
-        # No scraped agent knows a leader. Or none answers, and the leader was among them.
+        # No scraped agent knows a leader. Or none answers, and the leader was among them or was already missing.
+        # If the leader is the only target, other servers have probably taken over. It then gets the time of a reboot.
         expr: >-
           max by (job, cluster, datacenter) (muster_leader_known) == 0
-          or (max by (job, cluster, datacenter) (muster:was_leader) == 1
+          or (max by (job, cluster, datacenter) (
+            muster:was_leader == 1 unless on (job, cluster, instance) (
+              last_over_time(muster_autopilot_failure_tolerance[4m]) > 0
+              and on (job, cluster) count by (job, cluster) (muster:was_leader) == 1)
+            or muster:was_leader and on (job, cluster, datacenter) ALERTS{alertname="MusterNoLeader"})
           unless on (job, cluster, datacenter) (muster:was_leader and on (job, cluster, instance) up == 1))
         for: 30s
         labels: {severity: critical}
@@ -139,7 +233,10 @@ groups:
         expr: muster_raft_disk_stalled == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} does not answer: the server has left the cluster"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The disk of {{ $labels.instance }} does not answer: the server has left the cluster
           description: "Check the disk of its data directory. The server rejoins by itself when the disk answers."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskstalled"
 
@@ -147,7 +244,10 @@ groups:
         expr: muster_raft_disk_full == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full: it has left the cluster"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The disk of {{ $labels.instance }} is full: it has left the cluster
           description: "Make room on the disk of its data directory. The server then rejoins by itself."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskfull"
 
@@ -155,7 +255,10 @@ groups:
         expr: muster_server_data_differs == 1
         labels: {severity: critical}
         annotations:
-          summary: "The data of the server {{ $labels.instance }} differs from that of other servers"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The data of the server {{ $labels.instance }} differs from that of other servers
           description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
 
@@ -181,7 +284,10 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} differs from those of the servers by {{ $value | humanizeDuration }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The clock of {{ $labels.instance }} differs from those of the servers by {{ $value | humanizeDuration }}
           description: "From five minutes on, it issues no certificates. Without a majority that agrees, no hold or record expires."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterclockwrong"
 
@@ -190,7 +296,10 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot write backups of the cluster"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $labels.instance }} cannot write backups of the cluster
           description: "The log line 'periodic snapshot failed' says why. The server tries again every five minutes."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbackupfails"
 
@@ -204,11 +313,17 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musteragentfailed"
 
       - alert: MusterStale
-        expr: muster_catalog_behind_seconds > 30
+        # Without a leader every agent is stale, and MusterNoLeader says that once.
+        expr: >-
+          muster_catalog_behind_seconds > 30 unless on (job, cluster, instance)
+          (muster_leader_known and on (job, cluster, datacenter) ALERTS{alertname="MusterNoLeader"})
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} answers from a catalog that is {{ $value | humanizeDuration }} old"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $labels.instance }} answers from a catalog that is {{ $value | humanizeDuration }} old
           description: "It reaches no server on port 8300. Its answers are as old as its catalog."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstale"
 
@@ -218,7 +333,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the checks of the scraped agents are critical"
-          description: "Check what they share, such as the network or a database. muster checks lists them."
+          description: "Check what they share, such as the network or a database. muster checks -all lists them."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercheckscritical"
 
       - alert: MusterBrake
@@ -249,7 +364,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of DNS queries with SERVFAIL"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $labels.instance }} answers {{ $value | humanizePercentage }} of DNS queries with SERVFAIL
           description: "muster why NAME shows the reason: the catalog is too old, or recursors do not answer."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnserrors"
 
@@ -258,7 +376,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "1 % of the DNS answers of {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            1 % of the DNS answers of {{ $labels.instance }} take over {{ $value | humanizeDuration }}
           description: "Waiting for recursors does not count. Check the CPU load of the machine."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnsslow"
 
@@ -270,7 +391,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the queries of {{ $labels.instance }} to its recursors fail"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $value | humanizePercentage }} of the queries of {{ $labels.instance }} to its recursors fail
           description: "Names outside muster's zones fail, or get expired answers. muster doctor there asks each recursor."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterrecursorsfail"
 
@@ -288,7 +412,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.door }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The certificate of {{ $labels.door }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: "Replace the files, then run muster reload. No restart is needed."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercertificateexpires"
 
@@ -298,7 +425,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The agent at {{ $labels.instance }} does not use its config files as they are"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The agent at {{ $labels.instance }} does not use its config files as they are
           description: "Its last start or reload found a mistake{{ with $labels.file }} in {{ . }}{{ end }}. Run muster doctor there, correct the file, and reload."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
 
@@ -307,7 +437,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "ACLs refuse registrations of the agent at {{ $labels.instance }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            ACLs refuse registrations of the agent at {{ $labels.instance }}
           description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterregistrationrefused"
 
@@ -317,7 +450,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps refusing another agent: {{ $labels.reason }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $labels.instance }} keeps refusing another agent: {{ $labels.reason }}
           description: "key: the other agent has a different gossip key. name: two agents have the same name, or a copied data directory."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustergossiprefused"
 
@@ -336,7 +472,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not in sync with its source {{ $labels.source }}"
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            {{ $labels.instance }} is not in sync with its source {{ $labels.source }}
           description: "Its copies may be outdated. muster doctor on that agent shows the error."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
 

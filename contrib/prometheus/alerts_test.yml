@@ -25,7 +25,7 @@ tests:
           - exp_labels: {severity: critical, job: muster, datacenter: dc1, reason: hidden, status: down}
             exp_annotations:
               summary: "dc1: 1 unnamed services have no healthy instance"
-              description: "muster checks shows the checks that fail."
+              description: "muster checks -all shows the checks that fail."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
       - {eval_time: 10m15s, alertname: MusterServiceDown, exp_alerts: *down}
       - {eval_time: 20m, alertname: MusterServiceDown, exp_alerts: *down}
@@ -492,3 +492,57 @@ tests:
               summary: "n1/db and n2/db both claim the tag primary of db"
               description: "DNS answers with n1/db. Demote or stop the wrong one."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"
+
+  - name: outages that leave a service up, in a job without honor_labels
+    interval: 1m
+    input_series:
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="a", datacenter="dc1"}', values: '0x40'}
+      - {series: 'muster_services_unnamed{job="muster", instance="a", datacenter="dc1"}', values: '0x40'}
+      - {series: 'muster_tags_vacant_unnamed{job="muster", instance="a", datacenter="dc1", reason="hidden"}', values: '0x20 1x20'}
+      - {series: 'muster_tag_status{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="db", tag="primary"}', values: '0 2x39'}
+      - {series: 'muster_tag_status{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="replicas", tag="primary"}', values: '2x40'}
+      - {series: 'muster_service_status{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="loop"}', values: '0x25 2 0 2 0 2 0 2 0 2 0'}
+      - {series: 'muster_service_instances{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="web", status="critical"}', values: '1x40'}
+      - {series: 'muster_service_instances_late{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="web"}', values: '0x40'}
+      - {series: 'muster_service_instances_in_dns{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="web"}', values: '0x40'}
+      - {series: 'muster_service_instances{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="api", status="critical"}', values: '0x40'}
+      - {series: 'muster_service_instances_late{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="api"}', values: '1x40'}
+      - {series: 'muster_service_instances_in_dns{job="muster", instance="a", datacenter="dc1", service="muster", exported_service="api"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MusterTagVacant
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster, datacenter: dc1, service: db, tag: primary}
+            exp_annotations:
+              summary: "dc1: No healthy instance of db has the tag primary"
+              description: "Start the primary, or promote a replica. muster why db shows the instances."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertname=~"MusterService.*|MusterTag.*", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="MusterTagVacant", service="db"}', value: 1}
+          - {labels: '{alertname="MusterTagVacant"}', value: 1} # the hidden one
+          - {labels: '{alertname="MusterServiceFlapping", service="loop"}', value: 1}
+          - {labels: '{alertname="MusterServiceImpaired", service="web"}', value: 1}
+          - {labels: '{alertname="MusterServiceLate", service="api"}', value: 1}
+
+  - name: the only target leads three servers, and dies
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1 1 0x20'}
+      - {series: 'muster_agent_info{job="muster", instance="a", node="server1"}', values: '1 1 stale'}
+      - {series: 'muster_raft_is_leader{job="muster", instance="a"}', values: '1 1 stale'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", instance="a"}', values: '1 1 stale'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: MusterNoLeader} # it may be rebooting
+      - eval_time: 20m
+        alertname: MusterDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a}
+            exp_annotations:
+              summary: "server1: The muster agent at a does not answer"
+              description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="MusterNoLeader", alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}

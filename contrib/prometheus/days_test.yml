@@ -16,5 +16,5 @@ tests:
           - exp_labels: {severity: warning, job: muster, datacenter: dc1, kind: hold, name: zone=a}
             exp_annotations:
               summary: "dc1: Maintenance without an end has lasted over a day: hold zone=a"
-              description: "End it with muster maint -disable, or give it an end with muster maint -enable -for DURATION."
+              description: "muster maint -all lists it. End it with -disable, or give it an end with -enable -for DURATION."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustermaintenanceforgotten"

@@ -66,6 +66,8 @@ for job in "${jobs[@]}"; do is 1 value "$(panel '^Leader$' "$job")"; done
 panel . muster | while read -r expr; do promql "$expr" >/dev/null || fail "the dashboard's query $expr"; done
 counts=('Services down' 'Services degraded' 'Unhealthy services' 'Failed agents' 'Critical checks' 'Services in panic mode.*')
 for title in "${counts[@]}"; do is 0 value "$(panel "^$title$" muster)"; done
+is 1 value "$(panel '^Failure tolerance$' muster)"
+is 'n1 n2 n3 n4' series "$(panel '^Resident memory$' muster)" node
 
 step "healthy, under Consul's names"
 # These are the conditions of widespread alerts. Those on times depend on the machine's load.
@@ -88,9 +90,10 @@ is 'muster-client/dc1 muster-clusters/a/dc1 muster-datacenters/dc1 muster-follow
 for job in "${jobs[@]}"; do is 0 value "$(panel '^Leader$' "$job")"; done
 is "$net.$follower:8500" series 'consul_autopilot_healthy{job="consul"} == 0' instance
 
-step 'dc1 loses its last server, so the job of the follower knows nothing any more'
+step 'dc1 loses its last server, and the alert of its job goes on'
 crash "${pid[$follower]}"
-is 'muster-client/dc1 muster-clusters/a/dc1 muster-datacenters/dc1 muster/dc1' no_leader
+is 1 value 'count(ALERTS{alertname="MusterDown", job="muster-follower"})'
+is 'muster-client/dc1 muster-clusters/a/dc1 muster-datacenters/dc1 muster-follower/dc1 muster/dc1' no_leader
 is ok rule_health
 for title in "${counts[@]}"; do is -1 value "$(panel "^$title$" muster-follower) or on () vector(-1)"; done
 crash_all

@@ -7,7 +7,7 @@ require prometheus:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 pyt
 setup "$@"
 isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
-wait_seconds=20 # replaces every "for"
+wait_seconds=20 # replaces every "for" but that of MusterServiceImpaired, which must outlast the ordinary day
 
 step 'servers 1 to 3, client 4, and a recursor that takes 150 ms'
 spawn recursor python3 -c '
@@ -54,7 +54,7 @@ put acl/token "{\"SecretID\": \"$limited\", \"Policies\": [{\"Name\": \"limited\
 deploy db-1 web-1 web-2 web-3 web-4 web-5 batch-1 batch-2
 
 # Changes of leader keep their range: all restarts together must stay below the limit.
-sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[12s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
+sed -E "/for: 30m/!s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[12s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
 targets="http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=muster', refresh_interval: 5s}]"
 cat >"$tmp/prometheus.yml" <<YML
 global: {scrape_interval: 3s, scrape_timeout: 3s, evaluation_interval: 3s}
@@ -72,7 +72,7 @@ value() { promql "$1" | jq -r '.data.result[].value[1]'; }
 # series QUERY LABEL...: prints these labels of each series of the result.
 series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}" || echo 'no answer'; }
 # panel TITLE JOB: prints the query of a panel of the dashboard.
-panel() { jq -r --arg title "$1" '.panels[] | select(.title == $title).targets[].expr' contrib/grafana/muster.json | sed "s/[$]job/$2/g"; }
+panel() { jq -r --arg title "$1" '.panels[] | select(.title == $title).targets[0].expr' contrib/grafana/muster.json | sed "s/[$]job/$2/g"; }
 # fires WANT QUERY LABEL...: like "is" for series, with time for an alert to fire.
 fires() {
   poll $((2 * wait_seconds)) "$1" one_line series "${@:2}" || true
@@ -125,6 +125,7 @@ fires hidden 'ALERTS{alertstate="firing", alertname="MusterServiceDown", job="mu
 fires "$net.4:8500" 'ALERTS{alertstate="firing", alertname="MusterRecursorsFail", job="muster"}' instance
 is '' series '{service="batch"}' __name__
 is 'db web' series "$(panel 'Unhealthy services' muster)" service
+is 'db web' series "$(panel 'Instances in DNS' muster)" service
 for job in muster muster-limited; do
   is 1 value "$(panel 'Services down' $job)"
   is 1 value "$(panel 'Services degraded' $job)"

@@ -45,7 +45,10 @@ func (a *Agent) build(cfg *config.Config) error {
 
 	a.cfgFiles = &configfiles.Status{Config: a.config, Load: a.opts.LoadConfig, Logger: a.logs.Logger}
 
-	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
+	a.metrics = metrics.New(metrics.Build{
+		Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(),
+		Datacenter: cfg.Datacenter, Node: cfg.NodeName,
+	})
 	a.metrics.LimitNames(cfg.MaxMetricNames)
 	if cfg.AllSeries {
 		a.metrics.ExportUnused()

@@ -7,6 +7,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/state"
+	"muster/catalog/tags"
 	"muster/metrics"
 )
 
@@ -21,6 +22,7 @@ func (h *handlers) metrics(r *endpoint.Request) (endpoint.Response, error) {
 		snap := h.Answers()
 		census := snap.Census()
 		health.Server, health.Services, health.Maintenance = true, s.services(census.Services), s.maintenance(snap, census)
+		health.Roles = s.roles(snap.RoleCensus())
 	}
 	return endpoint.Response{Handler: h.MetricsHandler(health)}, nil
 }
@@ -59,6 +61,22 @@ func (s scraper) services(census []state.ServiceCensus) []metrics.Service {
 		out[n] = metrics.Service{
 			Name: c.Service, Hidden: s.hidesName(acl.Service, c.Service), Status: statusValue(c.Status()),
 			Passing: c.Passing, Warning: c.Warning, Critical: c.Critical, Maintenance: c.Maintenance, InDNS: c.InDNS, Late: c.Late,
+		}
+	}
+	return out
+}
+
+func (s scraper) roles(census []state.RoleCensus) []metrics.Role {
+	statuses := [...]metrics.Status{
+		tags.Held:      metrics.Passing,
+		tags.Suspended: metrics.Warning,
+		tags.Vacant:    metrics.Critical,
+	}
+
+	out := make([]metrics.Role, len(census))
+	for n, c := range census {
+		out[n] = metrics.Role{
+			Service: c.Service, Tag: c.Tag, Hidden: s.hidesName(acl.Service, c.Service), Status: statuses[c.Occupancy],
 		}
 	}
 	return out
