@@ -473,6 +473,11 @@ func (h *Handler) Explain(question resolve.Question) resolve.Explanation {
 	return e
 }
 
+// Exceptions is [resolve.Resolver.Exceptions] for the current view.
+func (h *Handler) Exceptions() ([]resolve.Exception, *resolve.Reason) {
+	return h.current.Load().resolver.Exceptions(h.src.View())
+}
+
 // queryOf returns the query that a client on loopback would send for a question. A code other than NOERROR means that
 // the query would be malformed.
 func queryOf(question resolve.Question) (*query, int) {

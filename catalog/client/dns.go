@@ -155,6 +155,12 @@ func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*ap
 	return get[*api.Explanation](ctx, c, "/v1/dns/explain", "", query)
 }
 
+// DNSExceptions returns where the agent's DNS answers do not follow from the statuses in its catalog. The status is 404
+// if its DNS is off, or if it runs 0.4.0 or older.
+func (c *Client) DNSExceptions(ctx context.Context) (*api.DNSExceptions, error) {
+	return get[*api.DNSExceptions](ctx, c, "/v1/dns/exceptions", "", nil)
+}
+
 // FlushDNS makes the agent forget its recursors' answers for a name and all names below it, or for all names if name is
 // empty. It returns the number of answers removed.
 func (c *Client) FlushDNS(ctx context.Context, name string) (int, error) {

@@ -14,6 +14,8 @@ func (echo) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
 	return api.Explanation{Name: name, Type: qtype, TCP: tcp}, nil
 }
 
+func (echo) Exceptions() api.DNSExceptions { return api.DNSExceptions{} }
+
 func (echo) Flush(name string) (int, error) { return len(name), nil }
 
 func TestFlushDNS(t *testing.T) {

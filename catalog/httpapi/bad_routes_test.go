@@ -373,6 +373,8 @@ GET /v1/history?limit=0 => 400 limit: "0" is not a number in 1..100000
 GET /v1/history?key=a&node=b => 400 key: cannot be combined with service or node
 GET /v1/history/service/web => 400 at: is missing; write it as 10m or 2026-01-02T03:12:30Z
 GET /v1/dns/explain => 400 name: say which name, such as name=web.service.consul
+GET /v1/dns/exceptions?dc=dc2 => 400 dc: ask an agent of that datacenter
+GET /v1/health/not-reporting?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/dns/flush?name= => 400 name: is empty; leave it out to flush all names
 GET /v1/dns/keys?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/dns/key/x?update=maybe < {} => 400 update: "maybe" is neither true nor false

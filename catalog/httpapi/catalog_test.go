@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
@@ -203,6 +204,19 @@ func (f *fixture) dump(query string) string {
 		out = append(out, strings.Join(words, " "))
 	}
 	return strings.Join(out, "; ")
+}
+
+func TestNotReporting(t *testing.T) {
+	f := newFixture(t, nil)
+	for node, is := range map[string]catalog.Condition{"well": health.Alive, "cut": health.Announcing, "off": health.Dead} {
+		check := health.NodeCheck(node, is)
+		f.put("/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "10.0.0.1",
+			"Check": {"CheckID": %q, "Status": %q, "Output": %q}}`, node, check.ID, check.Status, check.Output))
+	}
+
+	if got := strings.TrimSpace(f.get("/v1/health/not-reporting")); got != `["cut"]` {
+		t.Errorf("got %s, want only the node that is cut off", got)
+	}
 }
 
 func TestInternalUINodes(t *testing.T) {

@@ -23,6 +23,8 @@ func (f *fakeExplainer) Explain(name, qtype string, tcp bool) (api.Explanation, 
 	return api.Explanation{Name: name, Type: qtype, TCP: tcp, Rcode: "NOERROR"}, f.failure
 }
 
+func (*fakeExplainer) Exceptions() api.DNSExceptions { return api.DNSExceptions{} }
+
 // Flush returns the length of the name.
 func (f *fakeExplainer) Flush(name string) (int, error) { return len(name), f.failure }
 

@@ -145,6 +145,13 @@ type aclAgent struct {
 // webExplainer explains every name as the service "web".
 type webExplainer struct{}
 
+func (webExplainer) Exceptions() api.DNSExceptions {
+	return api.DNSExceptions{
+		Instances: []api.InstanceException{{Service: "web", Node: "n1", Why: "10.0.0.1 is late"}},
+		Tags:      []api.TagException{{Service: "web", Tag: "10.0.0.1"}},
+	}
+}
+
 func (webExplainer) Flush(string) (int, error) { return 0, nil }
 
 func (webExplainer) Explain(name, qtype string, _ bool) (api.Explanation, error) {
@@ -317,6 +324,7 @@ const matrix = `
 ......... GET /v1/health/ready
 .--...... HEAD /v1/events/stream
 .--..fff. GET /v1/prometheus/sd
+.--...ff. GET /v1/health/not-reporting
 .--..fff. GET /v1/internal/ui/nodes
 ......... GET /v1/status/leader
 ......... GET /v1/status/peers
@@ -486,6 +494,7 @@ const matrix = `
 --------. PUT /v1/operator/enrolment/ca < {}
 --------. POST /v1/operator/enrolment/ca/replace
 ---...--. GET /v1/dns/explain?name=web.service.consul
+.--...ff. GET /v1/dns/exceptions
 ----.-.-. PUT /v1/dns/flush
 ---..---. GET /v1/dns/keys
 ----.---. PUT /v1/dns/key/dhcp < {"Names": ["*.dhcp"]}

@@ -88,6 +88,7 @@ GET /v1/health/service/web?stale                here      here      here
 GET /v1/health/state/any                        here      here      server
 GET /v1/prometheus/sd?stale                     here      here      here
 GET /v1/prometheus/sd?consistent                here      here      server
+GET /v1/health/not-reporting?stale              here      here      here
 GET /v1/internal/ui/nodes                       here      here      server
 GET /v1/internal/ui/nodes?stale                 here      here      here
 GET /v1/internal/ui/nodes?dc=dc2                remote    remote    server
@@ -239,7 +240,7 @@ func TestLocalRoutes(t *testing.T) {
 	for _, rt := range servers["client"].routes {
 		own := !strings.HasPrefix(rt.Template, "/v1/") || strings.HasPrefix(rt.Template, "/v1/agent/") ||
 			strings.HasPrefix(rt.Template, "/v1/acl/") ||
-			slices.Contains([]string{"/v1/dns/explain", "/v1/dns/flush", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.Template)
+			slices.Contains([]string{"/v1/dns/explain", "/v1/dns/exceptions", "/v1/dns/flush", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.Template)
 		if own != (rt.Placement == endpoint.Local) {
 			t.Errorf("%s: is of place %d", rt.Template, rt.Placement)
 		}

@@ -15,6 +15,7 @@ import (
 var guardedReads = map[string][]string{
 	"": {
 		"/v1/agent/members", "/v1/agent/checks/standing", "/v1/coordinate/nodes", "/v1/coordinate/datacenters", "/v1/event/list", "/v1/history?limit=20",
+		"/v1/dns/exceptions", "/v1/health/not-reporting",
 	},
 	"service": {"/v1/health/connect/web", "/v1/health/ingress/web", "/v1/catalog/connect/web", "/v1/catalog/gateway-services/web"},
 	"node":    {"/v1/catalog/observers/NODE"},

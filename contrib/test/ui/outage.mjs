@@ -18,7 +18,13 @@ const shows = (locator, text) => eventually(async () => assert.match(await locat
 const peer = (view, name) => view.getByRole("table", { name: "Raft peers" }).locator("tr", { has: view.getByRole("link", { name, exact: true }) });
 
 export const steps = {
-  async "without a quorum no page says that all is well"({ view, cluster, shot }) {
+  async "a node whose agent reaches no server is marked"({ view, cluster }) {
+    await view.route("**/v1/health/not-reporting*", (route) => route.fulfill({ json: ["client"] }));
+    await visit(view, cluster[0].base, "#/nodes?failing=1");
+    await shows(view.locator("tr[data-key=client]"), /not reporting/);
+  },
+
+  async "without a quorum no page says that all is well"({ view, cluster, shot, look }) {
     const [survivor, , , client] = cluster, dead = cluster.slice(1, 3);
     await eventually(async () => assert.equal((await client.get("/v1/health/service/web?passing")).length, 4));
     await eventually(async () => assert.equal((await client.get("/v1/operator/autopilot/state")).FailureTolerance, 1));
@@ -43,6 +49,8 @@ export const steps = {
       await shot("outage");
       await visit(view, agent.base, "#/services", "stale");
       await shows(view.locator("tr[data-key=consul]"), /1 of 3\s+s[23]: Gossip lists this node as failed/);
+      await shows(view.locator("tr[data-key=web] .number"), /^1 of 4$/);
+      await look("no-leader");
       await visit(view, agent.base, "#/nodes?failing=1", "stale");
       await eventually(async () => assert.deepEqual(await view.locator("tr[data-key]:has(.badge.failed) a").allTextContents(), ["s2", "s3"]));
       await visit(view, agent.base, "#/services/web/client/web-client", "stale");

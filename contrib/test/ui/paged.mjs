@@ -169,4 +169,30 @@ export const steps = {
     await view.locator(".against", { hasText: "check of the tag primary <b>loading</b>" }).waitFor();
     await look("tag-rule-dns");
   },
+
+  async "a service with no primary, or with two, is failing"({ view, agent, look }) {
+    const claim = (id) => agent.put(`/v1/agent/check/pass/_service_tag:${id}:primary`);
+    for (const ID of ["pg1", "pg2"]) {
+      await agent.put("/v1/agent/service/register", { Name: "pg", ID, TagRules: [{ Tag: "primary", Exclusive: true, Check: { TTL: "1h" } }] });
+    }
+
+    await visit(view, agent.base, "#/services?failing=1");
+    await row(view, "pg").getByText('no healthy instance has the tag "primary"').waitFor();
+    await look("no-primary");
+
+    await claim("pg1");
+    await row(view, "pg").waitFor({ state: "detached" });
+
+    await claim("pg2");
+    await row(view, "pg").getByRole("link").click();
+    await view.locator(".head").getByText('several instances claim the tag "primary"').waitFor();
+    await Promise.all([view.waitForResponse("**/v1/history?service=pg&since=5m&*"), view.getByRole("button", { name: "5 min" }).click()]);
+    await look("two-primaries");
+  },
+
+  async "the skip link stays on its page"({ view, agent }) {
+    await visit(view, agent.base, "#/nodes");
+    await view.getByRole("link", { name: "Skip to the content" }).press("Enter");
+    assert.deepEqual(await view.evaluate(() => [location.hash, document.activeElement.id]), ["#/nodes", "main"]);
+  },
 };

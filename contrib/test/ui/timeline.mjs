@@ -54,7 +54,7 @@ export const steps = {
     await view.setViewportSize({ width: 360, height: 740 });
     await visit(view, agent.base, "#/services/checkout");
     await event(view, "old-999 on web1 deregistered · by the agent on web1");
-    await Promise.all([view.waitForRequest("**/v1/history?service=checkout&since=168h&*"), view.getByRole("button", { name: "7 d" }).click()]);
+    await Promise.all([view.waitForRequest("**/v1/history?service=checkout&since=10080m&*"), view.getByRole("button", { name: "7 d" }).click()]);
     await labelled(view, "checkout-1", /^critical 6 s, passing 5 days, unknown 24 h$/);
     assert.ok(await view.locator("tr[data-key], .events li").count() < 100);
     await view.locator("#filter").fill("checkout-");

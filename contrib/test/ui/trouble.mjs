@@ -10,7 +10,7 @@ import { visit } from "./pages.mjs";
 export const expected = /Failed to load resource|ERR_CONNECTION_REFUSED|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_EMPTY_RESPONSE/;
 
 export const steps = {
-  async "an instance that hangs is shown as late"({ view, agent }) {
+  async "an instance that hangs is shown as late"({ view, agent, look }) {
     let hangs = false;
     const waiting = [];
     const backend = createServer((request, response) => (hangs && request.url === "/a" ? waiting.push(response) : response.end()));
@@ -24,11 +24,17 @@ export const steps = {
     await row.getByText("passing").waitFor();
 
     hangs = true;
-    await row.getByText("late, not in DNS").waitFor();
+    await row.getByText("not in DNS").waitFor();
+    const page = new URL(view.url()).hash;
+    await visit(view, agent.base, "#/services?failing=1");
+    await view.locator("tr[data-key]", { hasText: "late: its probe is overdue" }).locator(".number", { hasText: "1 of 2" }).waitFor();
+    await look("late");
+    await visit(view, agent.base, page);
+    await row.getByText("not in DNS").waitFor();
 
     hangs = false;
     for (const response of waiting) response.end();
-    await row.getByText("late").waitFor({ state: "detached" });
+    await row.getByText("not in DNS").waitFor({ state: "detached" });
 
     for (const id of ["a", "b"]) await agent.put(`/v1/agent/service/deregister/${id}`, "");
     backend.close();

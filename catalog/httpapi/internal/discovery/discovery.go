@@ -38,6 +38,7 @@ func Routes(d Deps) []endpoint.Route {
 		endpoint.NewRoute("/v1/txn", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.txn)),
 		endpoint.NewRoute("/v1/events/stream", endpoint.Local, endpoint.Get(endpoint.PerObject, h.eventStream)),
 		endpoint.NewRoute("/v1/prometheus/sd", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.prometheusSD)).StaleByDefault(),
+		endpoint.NewRoute("/v1/health/not-reporting", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.notReporting)),
 		endpoint.NewRoute("/v1/internal/ui/nodes", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.internalUINodes)),
 	})
 }

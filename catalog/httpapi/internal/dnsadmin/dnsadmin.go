@@ -23,6 +23,7 @@ func Routes(d Deps) []endpoint.Route {
 	h := &handlers{d}
 	return slices.Concat(h.updateRoutes(), h.dnssecRoutes(), []endpoint.Route{
 		endpoint.NewRoute("/v1/dns/explain", endpoint.Local, endpoint.Get(endpoint.PerObject, h.explain)),
+		endpoint.NewRoute("/v1/dns/exceptions", endpoint.Local, endpoint.Get(endpoint.PerObject, h.exceptions)),
 		endpoint.NewRoute("/v1/dns/flush", endpoint.Local, endpoint.Put(endpoint.AgentWrite, h.flush)),
 	})
 }

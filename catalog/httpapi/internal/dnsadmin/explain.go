@@ -17,6 +17,8 @@ type Explainer interface {
 	// Explain takes a question of class IN in presentation format. The error is Invalid for a name or type that DNS
 	// cannot represent.
 	Explain(name, qtype string, tcp bool) (api.Explanation, error)
+	// Exceptions covers all services of the datacenter, whatever the caller may read.
+	Exceptions() api.DNSExceptions
 	// Flush removes the recursors' cached answers for a name and all names below it, and returns their number. The error
 	// is Invalid for a name that DNS cannot represent.
 	Flush(name string) (int, error)

@@ -133,6 +133,12 @@ access.addEventListener("change", () => {
   notice("writes", access.writable ? "" : "This agent refuses writes. The page is now read-only.");
 });
 
+// The fragment holds the route, so the link must not change it.
+document.querySelector(".skip").addEventListener("click", (event) => {
+  event.preventDefault();
+  main.focus();
+});
+
 const help = document.getElementById("help");
 help.addEventListener("click", helpDialog);
 theme(document.getElementById("theme"));

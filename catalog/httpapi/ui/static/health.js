@@ -19,7 +19,7 @@ export function worse(a, b) {
   return ranks.indexOf(statusOf(b)) > ranks.indexOf(statusOf(a)) ? b : a;
 }
 
-// healthyOf returns the number of instances that pass or warn. Only the agent decides which are in DNS; see dnsNote.
+// healthyOf returns the number of instances that pass or warn. Only the agent decides which are in DNS; see withAnswers.
 export function healthyOf(counts) { return counts.passing + counts.warning; }
 
 // healthOf rates a service by the numbers of its instances in each status. With a critical instance, it is "impaired"
@@ -46,25 +46,41 @@ export function moreUrgent(a, b) {
   return urgency.indexOf(statusOf(b)) > urgency.indexOf(statusOf(a)) ? b : a;
 }
 
-// dnsNote returns what the agent's explanation of an instance adds to its status, as {short, why}. It returns null if the
-// status tells whether the instance is in DNS.
-export function dnsNote(considered) {
-  if (considered.Status === "critical" && considered.Guard) return { short: "in DNS", why: considered.GuardWhy };
+export function validInDNS(name) { return /^[-\w]{1,63}$/.test(name); }
 
-  const why = considered.Why?.replace(/^late: /, ""); // the short note says that
-  if (considered.Verdict === "late") return { short: "late, not in DNS", why };
-  if (considered.Late && considered.Verdict !== "not-passing") return { short: "late", why };
-  return ["not-passing", "not-reporting"].includes(considered.Verdict) ? { short: "not in DNS", why: considered.Why } : null;
+// withAnswers returns a service as DNS has it, given the agent's exceptions for it. The service gains inDNS and a remark,
+// and its status counts an instance that is out as a failure. An exceptional instance gains a note: {short, why}.
+export function withAnswers(service, { Failure, Instances = [], Tags = [] }) {
+  if (!validInDNS(service.name)) return service;
+
+  const counts = { ...service.counts };
+  let inDNS = healthyOf(counts);
+  if (!Failure && Instances.length + Tags.length === 0) return { ...service, inDNS };
+
+  const remarks = Tags.map((x) => x.Why);
+  const exceptions = new Map(Instances.map((x) => [`${x.Node.toLowerCase()}/${x.ID}`, x]));
+  const instances = service.instances.map((i) => {
+    const x = Failure ? { InDNS: false, Why: Failure } : exceptions.get(`${i.node.toLowerCase()}/${i.id}`);
+    if (!x) return i;
+
+    const healthy = i.status === "passing" || i.status === "warning";
+    inDNS += Number(x.InDNS) - Number(healthy);
+    if (healthy) {
+      counts[i.status]--;
+      counts[x.InDNS ? "warning" : "critical"]++;
+      remarks.push(Failure ?? `${i.node}: ${x.Why}`);
+    }
+
+    const stays = x.Late ? "late, in DNS" : "in DNS";
+    return { ...i, note: { short: x.InDNS ? stays : "not in DNS", why: x.Why } };
+  });
+
+  const status = Tags.length > 0 ? "critical" : healthOf(counts);
+  return { ...service, instances, inDNS, status, shares: counts, remark: remarks[0] };
 }
 
 // memberStatus returns the status of a member of gossip as a word.
 export function memberStatus(member) { return ["none", "alive", "leaving", "left", "failed"][member.Status] ?? "unknown"; }
-
-// isNotReporting reports whether a node's check serfHealth, which may be missing, says that its agent is alive and reaches
-// no server. Such a check passes. Its text is fixed, in catalog/health/condition.go.
-export function isNotReporting(serfHealth) {
-  return serfHealth?.Output?.startsWith("Agent alive, but cannot reach a server") ?? false;
-}
 
 // notReporting returns the names of the live members that say in gossip that they reach no server.
 export function notReporting(members) {

@@ -1,10 +1,10 @@
 // The list of nodes and the page of one node.
 
-import { follow, get, noResults } from "./api.js";
+import { find, follow, get, noResults } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, byUrgency, isNotReporting, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
+import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -15,6 +15,7 @@ import { firstLine } from "./trouble.js";
 // Peers tracks the datacenter's agents and their round-trip times from the agent that serves this page.
 class Peers {
   members = new Map(); // by lower-case name
+  #notReporting = new Set(); // lower-case names
   #where = new Map();
   #self = "";
 
@@ -23,6 +24,8 @@ class Peers {
     this.#app = app;
     this.refresh = coalesce(300, async () => {
       try {
+        const silent = await find("/v1/health/not-reporting?stale", this.#stop.signal); // older servers lack the route
+        this.#notReporting = new Set(silent?.map((name) => name.toLowerCase()));
         this.#self = (await app.self()).Config.NodeName.toLowerCase();
         this.members = new Map((await get("/v1/agent/members", this.#stop.signal)).map((m) => [m.Name.toLowerCase(), m]));
         app.showError("members", null);
@@ -44,7 +47,7 @@ class Peers {
   // state returns the gossip status of a node's agent, "not reporting", "no agent" or "unknown".
   state(node) {
     const member = this.members.get(node.toLowerCase()), { catalog, freshness } = this.#app;
-    if (!freshness.stale && isNotReporting(catalog.nodes.get(node.toLowerCase())?.checks.get("serfHealth"))) return "not reporting";
+    if (!freshness.stale && this.isNotReporting(node)) return "not reporting";
     if (member) return memberStatus(member);
     if (!catalog.hasAgent(node)) return "no agent";
     if (!datacenter || freshness.stale) return "unknown";
@@ -56,15 +59,18 @@ class Peers {
     return key === this.#self ? null : roundTrip(this.#where.get(this.#self), this.#where.get(key));
   }
 
+  // isNotReporting reports whether a node's agent is alive, and reaches no server.
+  isNotReporting(node) { return this.#notReporting.has(node.toLowerCase()); }
+
   isSelf(node) { return node.toLowerCase() === this.#self; }
 }
 
 // nodeHealth returns a node's status and the number of its critical instances. The status is that of its own checks,
 // but at least a warning if an instance is critical or the agent is not reporting.
-function nodeHealth(node) {
+function nodeHealth(node, peers) {
   const causes = causesOn(node.checks.values()), own = causes.get("");
   const failing = [...node.instances.keys()].map((id) => worse(own, causes.get(id))).filter((c) => c && statusOf(c) === "critical").length;
-  const warns = failing > 0 || isNotReporting(node.checks.get("serfHealth"));
+  const warns = failing > 0 || peers.isNotReporting(node.row.Node);
   return { status: worst([own ? statusOf(own) : "passing", warns ? "warning" : "passing"]), failing };
 }
 
@@ -84,7 +90,7 @@ export function nodesPage(app, route) {
   const peers = new Peers(app, () => show());
   function show() {
     const all = [...app.catalog.nodes.values()].map((n) => ({
-      name: n.row.Node, address: n.row.Address, ...nodeHealth(n), instances: n.instances.size,
+      name: n.row.Node, address: n.row.Address, ...nodeHealth(n, peers), instances: n.instances.size,
       state: peers.state(n.row.Node), rtt: peers.rtt(n.row.Node), self: peers.isSelf(n.row.Node),
     }));
     const near = (n) => (n.self ? -1 : n.rtt ?? Infinity);
@@ -117,7 +123,7 @@ export function nodePage(app, route) {
     const fingerprint = JSON.stringify([node?.row, node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
-    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node);
+    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, peers);
     const instances = [...node?.instances.values() ?? []].map((i) => {
       const cause = worse(causes.get(""), causes.get(i.id));
       return { ...i, name: i.id, cause, status: cause ? statusOf(cause) : "passing" };

@@ -1,8 +1,9 @@
 // The page of one service: its instances, the checks of the selected one, and its timeline.
 
+import { Answers } from "./answers.js";
 import { get, path, noResults } from "./api.js";
 import { badge, facts, h, instanceID, redraw, tags, coalesce } from "./dom.js";
-import { address, byUrgency, dnsNote, matches, statusOf } from "./health.js";
+import { address, byUrgency, matches, statusOf, validInDNS } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
 import { checkList, checkStates, tagCheckList } from "./checks.js";
@@ -14,14 +15,13 @@ import { toolbar } from "./toolbar.js";
 import { hotspotLine } from "./trouble.js";
 
 const maxExplained = 1000; // instances; the explanation of a larger service takes megabytes
-// No event says that an instance is late, or that the check of a tag rule has changed. So the page asks again after this
-// time, for each 100 instances.
+// No event says that the check of a tag rule has changed. So the page asks again after this time, for each 100 instances.
 const refreshMs = 2000;
 
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
-  let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map(), notes = new Map();
+  let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map();
   let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
@@ -34,13 +34,17 @@ export function servicePage(app, route) {
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
   const present = () => [...app.catalog.nodes.values()].flatMap((n) => app.catalog.registered(n)).filter((i) => i.service.toLowerCase() === name.toLowerCase());
   const timeline = new Timeline(app, route, { service: name }, present, show), hotspot = h("div");
+  const answers = new Answers(app, () => {
+    show();
+    timeline.refresh();
+  });
 
   function show() {
-    const service = app.catalog.services().get(name.toLowerCase());
-    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id, note: notes.get(`${i.node}/${i.id}`) })).sort(byUrgency);
+    const service = answers.of(app.catalog.services().get(name.toLowerCase()));
+    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id })).sort(byUrgency);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
-    const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing") && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
+    const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing" || i.note) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
     tools.setCount(`${wanted.length} of ${rows.length} instances`);
     list.set(wanted);
     redraw(hotspot, hotspotLine(app, rows));
@@ -86,16 +90,15 @@ export function servicePage(app, route) {
     } catch (error) { app.showError("instance", error); }
   });
 
-  // explain asks the agent where a guard or a setting overrides the statuses, and what the checks of tag rules say.
+  // explain asks the agent what the checks of tag rules say.
   const explain = coalesce(500, async () => {
     const asks = !datacenter && validInDNS(name) && rows.length <= maxExplained && rows.length > 0;
     // DNS may be off, or the token may not read all instances. "What does DNS answer?" then shows the error.
     const e = asks ? await get(`/v1/dns/explain?${question(app, name)}`).catch(() => null) : null;
     const considered = e?.Names[0]?.Considered ?? [];
-    const before = JSON.stringify([...notes, ...tagChecks]);
-    notes = new Map(considered.map((i) => [`${i.Node}/${i.ID}`, dnsNote(i)]).filter(([, note]) => note));
+    const before = JSON.stringify([...tagChecks]);
     tagChecks = new Map(considered.filter((i) => i.TagChecks).map((i) => [`${i.Node}/${i.ID}`, i.TagChecks]));
-    if (JSON.stringify([...notes, ...tagChecks]) === before) return;
+    if (JSON.stringify([...tagChecks]) === before) return;
 
     show();
     timeline.refresh();
@@ -106,13 +109,13 @@ export function servicePage(app, route) {
     if (document.hidden || ticks * 100 < rows.length) return;
 
     ticks = 0;
-    if (tagChecks.has(shown) || rows.some((i) => app.catalog.checksOf(i.node, i.id).some(mayBeLate))) explain();
+    if (tagChecks.has(shown)) explain();
   }, refreshMs);
 
   show();
   explain();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); },
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); answers.close(); },
     element: h("section", { class: "stack" }, heading, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
@@ -126,20 +129,18 @@ export function servicePage(app, route) {
 
 function weightText({ Passing, Warning }) { return Passing === Warning ? String(Passing) : `${Passing}, or ${Warning} while a check warns`; }
 
-function mayBeLate(check) { return check.Interval === "1s" && ["http", "grpc"].includes(check.Type); }
-
-function validInDNS(name) { return /^[-\w]{1,63}$/.test(name); }
-
 // question returns the parameters that explain a service. The agent reads a single label as a service in its own datacenter.
 function question(app, name) {
   return new URLSearchParams({ name: datacenter ? `${name}.service.${datacenter}.${app.domain}` : name, type: "SRV" });
 }
 
-// troubleCount says how many instances are critical, and how many are in maintenance.
-function troubleCount({ counts, instances }) {
+// troubleCount says how many instances are critical, in maintenance and in DNS.
+function troubleCount({ counts, instances, inDNS, remark }) {
   return [
     counts.critical > 0 && h("strong", { class: "bad" }, `${counts.critical} of ${instances.length} critical`),
     counts.maintenance > 0 && h("span", { class: "dim" }, `${counts.maintenance} of ${instances.length} in maintenance`),
+    inDNS !== undefined && h("span", { class: "dim" }, `${inDNS} of ${instances.length} in DNS`),
+    remark && h("strong", { class: "bad" }, remark),
   ];
 }
 

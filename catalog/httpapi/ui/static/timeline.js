@@ -7,7 +7,7 @@ import { ago, matches } from "./health.js";
 import { List } from "./list.js";
 import { rowsOf, serviceSpans, subjectKey, totals } from "./spans.js";
 
-const ranges = { "1h": 1, "12h": 12, "24h": 24, "7d": 168 }; // in hours
+const ranges = { "5min": 5, "1h": 60, "12h": 720, "24h": 1440, "7d": 10080 }; // in minutes
 const defaultRange = "1h";
 const afterChangeMs = 3000, refreshMs = 30000;
 const maxLagMs = 5000; // a timeline that ends this close to the present counts as complete
@@ -70,17 +70,17 @@ export class Timeline {
   async #load() {
     if (this.#loading) return this.#later();
     if (document.hidden) return;
-    const { signal } = this.#stop, hours = ranges[this.range];
+    const { signal } = this.#stop, minutes = ranges[this.range];
     const present = this.present(); // before the request, so that any later change is among the events
     const limit = Math.min(1000 + 4 * present.length, 10000); // one deployment of a large service must fit
     this.#loading = true;
     try {
-      const response = await request(`/v1/history?${new URLSearchParams({ ...this.scope, since: `${hours}h`, limit })}`, { signal });
+      const response = await request(`/v1/history?${new URLSearchParams({ ...this.scope, since: `${minutes}m`, limit })}`, { signal });
       const history = await response.json();
       history.Events ??= [];
       // Events have the cluster's time, and the browser's clock may differ from it.
       const now = Date.parse(response.headers.get("Date")) || Date.now(), ends = Date.parse(history.Ends);
-      const to = now - ends > maxLagMs ? now : ends, from = to - hours * 3600e3;
+      const to = now - ends > maxLagMs ? now : ends, from = to - minutes * 60e3;
       this.#past = { history, from, to, rows: this.#rows(history, present, from, to) };
       this.#show();
     } catch (error) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
-const { address, ago, byUrgency, dnsNote, duration, gist, healthOf, healthyOf, matches, milliseconds, moreUrgent, order, roundTrip, shorten, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
+const { address, ago, byUrgency, duration, gist, healthOf, healthyOf, matches, milliseconds, moreUrgent, order, roundTrip, shorten, statusOf, withAnswers, worse, worst } = await import(pathToFileURL(process.argv[2]));
 
 assert.equal(worst([]), "passing");
 assert.equal(worst(["passing", "critical", "warning"]), "critical");
@@ -80,19 +80,26 @@ assert.equal(moreUrgent(undefined, held), held);
 
 assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s * 1000)), ["0 s", "59 s", "1 min", "59 min", "1 h", "47 h", "2 days", "0 s"]);
 
-for (const [considered, want] of [
-  [{ Status: "passing", Verdict: "not-drawn" }, undefined], [{ Status: "passing", Verdict: "answered", Guard: "slow-start" }, undefined],
-  [{ Status: "critical", Verdict: "critical" }, undefined], [{ Status: "critical", Verdict: "answered", Guard: "brake" }, "in DNS"],
-  [{ Status: "warning", Verdict: "not-passing" }, "not in DNS"], [{ Status: "passing", Verdict: "not-reporting" }, "not in DNS"],
-  [{ Status: "passing", Verdict: "late", Late: true }, "late, not in DNS"], [{ Status: "passing", Verdict: "answered", Late: true }, "late"],
-]) assert.equal(dnsNote(considered)?.short, want);
-assert.equal(dnsNote({ Verdict: "late", Why: "late: it fails some of its probes" }).why, "it fails some of its probes");
+for (const [name, statuses, exceptions, want] of [
+  ["no exception", ["passing", "critical"], {}, "impaired 1"],
+  ["one is late, and out", ["passing", "passing"], { Instances: [{ Node: "N", ID: "0", InDNS: false }] }, "impaired 1"],
+  ["the only one is late, and stays", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "warning 1"],
+  ["gossip takes the last one out", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],
+  ["the catalog has caught up", ["critical"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],
+  ["a guard keeps it", ["critical"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "critical 1"],
+  ["two primaries", ["passing", "passing"], { Tags: [{ Why: "a rival" }] }, "critical 2"],
+  ["the agent answers nothing", ["passing", "warning"], { Failure: "too stale" }, "critical 0"],
+]) {
+  const counts = { passing: 0, warning: 0, critical: 0, maintenance: 0 };
+  for (const status of statuses) counts[status]++;
 
-const { isNotReporting, notReporting } = await import(pathToFileURL(process.argv[2]));
+  const instances = statuses.map((status, n) => ({ node: "n", id: String(n), status }));
+  const got = withAnswers({ name: "web", counts, instances, status: healthOf(counts) }, exceptions);
+  assert.equal(`${got.status} ${got.inDNS}`, want, name);
+}
 
-assert.equal(isNotReporting({ Output: "Agent alive, but cannot reach a server: the status of its checks may be outdated" }), true);
-assert.equal(isNotReporting({ Output: "Agent alive and reachable" }), false);
-assert.equal(isNotReporting(undefined), false);
+const { notReporting } = await import(pathToFileURL(process.argv[2]));
+
 assert.deepEqual(notReporting([
   { Name: "well", Status: 1, Tags: {} },
   { Name: "cut-off", Status: 1, Tags: { "no-server": "1" } },

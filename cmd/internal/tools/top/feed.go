@@ -18,6 +18,7 @@ type Agent interface {
 	Members(ctx context.Context, wan bool, filter string) ([]api.AgentMember, error)
 	RaftConfiguration(context.Context, client.Query) (*api.RaftConfiguration, error)
 	NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error)
+	DNSExceptions(context.Context) (*api.DNSExceptions, error)
 	// Changes calls take for each message of the change stream after since. It returns the error that ended the stream.
 	Changes(ctx context.Context, since client.Place, take func(client.Change) error) error
 }
@@ -188,6 +189,10 @@ func TakeSample(ctx context.Context, agent Agent) Sample {
 	if s.Metrics.Failed > 0 {
 		s.FailedServers, s.Err = failedServers(ctx, agent)
 	}
+	if s.Err == nil {
+		s.Exceptions, s.Err = dnsExceptions(ctx, agent)
+	}
+
 	ctx, cancel = context.WithTimeout(ctx, raftTimeout)
 	defer cancel()
 	if raft, err := agent.RaftConfiguration(ctx, client.Query{Stale: true}); err == nil { // the sample is valid even if no server is reachable

@@ -59,6 +59,11 @@ func (f *fakeAgent) RaftConfiguration(ctx context.Context, _ client.Query) (*api
 	return &api.RaftConfiguration{Servers: []api.RaftPeer{{Node: "s1", Address: "10.0.0.1:8300", Voter: true}}}, f.raftErr
 }
 
+// DNSExceptions answers as an agent of 0.4.0 does.
+func (f *fakeAgent) DNSExceptions(context.Context) (*api.DNSExceptions, error) {
+	return nil, &client.Error{Status: 404}
+}
+
 func (f *fakeAgent) NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error) {
 	return f.nodes, f.answer()
 }

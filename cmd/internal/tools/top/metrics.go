@@ -18,6 +18,8 @@ type Sample struct {
 	// FailedServers names the servers that gossip has declared failed, in order.
 	FailedServers []string
 	Metrics       Metrics
+	// Exceptions is nil if the agent does not say what is in its DNS.
+	Exceptions *api.DNSExceptions
 	// Err is set if the sample failed.
 	Err error
 }

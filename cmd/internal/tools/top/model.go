@@ -1,6 +1,7 @@
 package top
 
 import (
+	"reflect"
 	"time"
 )
 
@@ -137,6 +138,7 @@ func (m *Model) apply(message any) {
 func (m *Model) resume() Action {
 	held, heldRows := m.held, m.heldRows
 	m.paused, m.held, m.heldRows, m.shown = false, nil, 0, m.sample
+	m.dirty = true
 	if heldRows > maxHeldRows {
 		return Reload
 	}
@@ -164,6 +166,7 @@ func (m *Model) addSample(s *Sample) {
 	if m.paused {
 		return
 	}
+	m.dirty = m.dirty || !reflect.DeepEqual(m.exceptions(), s.Exceptions)
 	m.shown = s
 	if last != nil {
 		m.rates, m.hasRates = ratesBetween(last, s)
@@ -176,6 +179,8 @@ func (m *Model) arrange() {
 		return
 	}
 	m.dirty = false
+	m.cluster.setAnswers(m.exceptions())
+
 	if m.page == servicesPage {
 		m.serviceRows = m.cluster.sorted(matcher(m.filters[servicesPage]), m.onlyFailing)
 		m.services.followRow(len(m.serviceRows), m.serviceKey)

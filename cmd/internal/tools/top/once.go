@@ -50,6 +50,9 @@ type ReportedHealth struct {
 	Name                       string
 	Passing, Warning, Critical int // Critical includes maintenance, as in the HTTP API
 	Maintenance                int `json:",omitempty"`
+	// InDNS is set for a service, if the agent says what is in its DNS. Remark says what the counts do not explain.
+	InDNS  *int   `json:",omitempty"`
+	Remark string `json:",omitempty"`
 }
 
 func reportHealth(name string, count [numLevels]int) ReportedHealth {
@@ -96,6 +99,12 @@ func (m *Model) Print(w io.Writer) {
 			fmt.Fprintln(w, line)
 		}
 	}
+	for _, s := range m.serviceRows {
+		if s.answer.remark != "" {
+			fmt.Fprintln(w, withRemark("service "+s.name, s.answer.remark))
+		}
+	}
+
 	fmt.Fprintln(w)
 	var rows [][]string
 	for _, s := range m.serviceRows {
@@ -134,7 +143,12 @@ func (m *Model) Report() *Report {
 		}
 	}
 	for _, s := range m.serviceRows {
-		r.Services = append(r.Services, reportHealth(s.name, s.count))
+		reported := reportHealth(s.name, s.count)
+		if m.exceptions() != nil {
+			reported.InDNS = new(s.inDNS())
+			reported.Remark = s.answer.remark
+		}
+		r.Services = append(r.Services, reported)
 	}
 	for _, n := range m.cluster.failingNodes() {
 		r.FailingNodes = append(r.FailingNodes, reportHealth(n.name, n.count))

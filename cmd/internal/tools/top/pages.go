@@ -56,7 +56,9 @@ func (m *Model) serviceLines(height int) []string {
 	from, to := m.services.window(len(m.serviceRows), height)
 	var cells [][]string
 	for _, s := range m.serviceRows[from:to] {
-		cells = append(cells, append(m.countCells(s), m.ago(s.changeTime)))
+		row := append(m.countCells(s), m.ago(s.changeTime))
+		row[0] = withRemark(s.name, s.answer.remark)
+		cells = append(cells, row)
 	}
 	return append([]string{m.titleLine(text, health)}, m.list(append(m.countColumns(), changedColumn), cells, m.services.cursor-from, func(i int) style { return styleOf(m.serviceRows[from+i].level()) })...)
 }
@@ -70,6 +72,9 @@ func (m *Model) countColumns() []column {
 	if m.cluster.count[maintenance] > 0 {
 		columns = append(columns, column{heading: "MAINT", right: true, drop: 2})
 	}
+	if m.exceptions() != nil {
+		columns = append(columns, column{heading: "DNS", right: true})
+	}
 	return columns
 }
 
@@ -78,6 +83,9 @@ func (m *Model) countCells(s *service) []string {
 	cells := []string{terminal.OneLine(s.name), strconv.Itoa(s.count[passing]), strconv.Itoa(s.count[warning]), strconv.Itoa(s.count[critical])}
 	if m.cluster.count[maintenance] > 0 {
 		cells = append(cells, strconv.Itoa(s.count[maintenance]))
+	}
+	if m.exceptions() != nil {
+		cells = append(cells, strconv.Itoa(s.inDNS()))
 	}
 	return cells
 }
@@ -120,9 +128,9 @@ func (m *Model) instanceLines(height int) []string {
 	from, to := m.instances.window(len(m.instanceRows), height)
 	var cells [][]string
 	for _, i := range m.instanceRows[from:to] {
-		cells = append(cells, []string{i.level.String(), terminal.OneLine(i.id), terminal.OneLine(i.node.name), terminal.OneLine(i.endpoint()), m.ago(i.changeTime)})
+		cells = append(cells, []string{i.level.String(), withRemark(i.id, s.answer.notes[i]), terminal.OneLine(i.node.name), terminal.OneLine(i.endpoint()), m.ago(i.changeTime)})
 	}
-	return append([]string{m.titleLine(text, formatCounts(s.count))}, m.list(instanceColumns, cells, m.instances.cursor-from, func(i int) style { return styleOf(m.instanceRows[from+i].level) })...)
+	return append([]string{m.titleLine(text, formatCounts(s.count))}, m.list(instanceColumns, cells, m.instances.cursor-from, func(i int) style { return styleOf(m.instanceRows[from+i].concern()) })...)
 }
 
 // eventLines draws the pane of changes, newest first.

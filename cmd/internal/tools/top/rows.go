@@ -91,11 +91,19 @@ type service struct {
 	name      string
 	instances map[*instance]bool
 	count     [numLevels]int // instances per level
+	answer    answer
 }
 
 func (s *service) key() string { return fold(s.name) }
 
 func (s *service) level() level {
+	switch {
+	case s.harm() > 0:
+		return critical
+	case s.answer.remark != "":
+		return warning
+	}
+
 	for _, l := range byUrgency {
 		if s.count[l] > 0 {
 			return l
@@ -104,14 +112,14 @@ func (s *service) level() level {
 	return passing
 }
 
-// share returns the part of the service's instances that have a level. Those in maintenance do not count, so a service
+// share returns a number of the service's instances as a part of all. Those in maintenance do not count, so a service
 // whose other instances are all critical ranks as down.
-func (s *service) share(l level) float64 {
+func (s *service) share(n int) float64 {
 	inService := len(s.instances) - s.count[maintenance]
 	if inService == 0 {
 		return 0
 	}
-	return float64(s.count[l]) / float64(inService)
+	return float64(n) / float64(inService)
 }
 
 // check is a health check of a node or of an instance.
@@ -165,7 +173,7 @@ func newestFirst(a, b changeTime) int {
 	return cmp.Or(b.at.Compare(a.at), cmp.Compare(b.index, a.index))
 }
 
-// sorted returns the services that pass the filters, by the harm to their users: the share of critical instances, then
+// sorted returns the services that pass the filters, by the harm to their users: the share of lost instances, then
 // the share of those in warning. So services that are down come first. Those in maintenance follow all that fail.
 func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 	out := make([]*service, 0, len(c.services))
@@ -175,7 +183,7 @@ func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 		}
 	}
 	slices.SortFunc(out, func(a, b *service) int {
-		return cmp.Or(cmp.Compare(b.share(critical), a.share(critical)), cmp.Compare(b.share(warning), a.share(warning)),
+		return cmp.Or(cmp.Compare(b.harm(), a.harm()), cmp.Compare(b.share(b.count[warning]), a.share(a.count[warning])),
 			urgentFirst(a.level(), b.level()), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.name, b.name))
 	})
 	return out
@@ -202,12 +210,12 @@ func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
 	}
 	out := make([]*instance, 0, len(s.instances))
 	for i := range s.instances {
-		if (!failing || i.level > passing) && keep(i.id+" "+i.node.name+" "+i.endpoint()) {
+		if (!failing || i.concern() > passing) && keep(i.id+" "+i.node.name+" "+i.endpoint()) {
 			out = append(out, i)
 		}
 	}
 	slices.SortFunc(out, func(a, b *instance) int {
-		return cmp.Or(urgentFirst(a.level, b.level), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
+		return cmp.Or(urgentFirst(a.concern(), b.concern()), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
 	})
 	return out
 }

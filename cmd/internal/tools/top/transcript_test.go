@@ -1,6 +1,7 @@
 package top
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -212,6 +213,10 @@ func (p *player) sample(words []string) {
 		switch name {
 		case "error":
 			s.Err = errors.New(value)
+		case "dns":
+			if err := json.Unmarshal([]byte(value), &s.Exceptions); err != nil {
+				p.t.Fatal(err)
+			}
 		case "client":
 			s.Self.Config.Server = false
 		case "leaderless":

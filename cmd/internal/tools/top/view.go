@@ -154,7 +154,7 @@ Any key goes back.`
 const (
 	timeLayout   = "15:04:05"
 	servfail     = "SERVFAIL"
-	staleSeconds = 2 // normally the leader is heard from much more often
+	staleSeconds = 5 // as in DNS and the web UI
 )
 
 // header returns the header's segments, the most important first.

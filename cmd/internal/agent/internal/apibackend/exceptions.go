@@ -1,0 +1,47 @@
+package apibackend
+
+import (
+	"fmt"
+	"slices"
+
+	"muster/catalog/api"
+	"muster/catalog/state"
+	"muster/catalog/tags"
+)
+
+// Exceptions implements httpapi.Explainer.
+func (x *Explainer) Exceptions() api.DNSExceptions {
+	instances, failure := x.DNS.Exceptions()
+	out := api.DNSExceptions{
+		Instances: make([]api.InstanceException, len(instances)),
+		Tags:      tagExceptions(x.Node.Overlay.Snapshot()),
+	}
+	if failure != nil {
+		out.Failure = failure.String()
+	}
+
+	for n, e := range instances {
+		i := e.Instance
+		out.Instances[n] = api.InstanceException{
+			Service: i.Name, Node: i.Node, ID: i.ID, InDNS: e.In, Late: e.Late, Why: e.Why,
+		}
+	}
+	return out
+}
+
+// tagExceptions names no node, because the caller needs permission only for the service.
+func tagExceptions(snap *state.Snapshot) []api.TagException {
+	out := []api.TagException{}
+	for _, role := range snap.RoleCensus() {
+		if role.Occupancy == tags.Vacant {
+			why := fmt.Sprintf("no healthy instance has the tag %q", role.Tag)
+			out = append(out, api.TagException{Service: role.Service, Tag: role.Tag, Vacant: true, Why: why})
+		}
+	}
+
+	for _, c := range snap.TagConflicts() {
+		why := fmt.Sprintf("several instances claim the tag %q", c.Tag)
+		out = append(out, api.TagException{Service: c.Holder.Name, Tag: c.Tag, Why: why})
+	}
+	return slices.Compact(out) // each rival is a conflict of its own
+}
