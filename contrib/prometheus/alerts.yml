@@ -176,6 +176,19 @@ groups:
           description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
 
+      - alert: MusterStarved
+        # One pause of a virtual machine leaves the range before the wait is over.
+        expr: rate(muster_own_delay_seconds_total[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The muster agent at {{ $labels.instance }} waits for CPU {{ $value | humanizePercentage }} of the time
+          description: "It answers late, and finds failures late. Raise its CPU quota or weight, or move load off the host."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstarved"
+
       - alert: MusterNoTargets
         # Prometheus finds its targets through an agent. If it starts while none answers, no other rule has data.
         expr: absent(up{job=~"muster.*"})

@@ -327,6 +327,17 @@ tests:
         eval_time: 9m
         exp_samples: [{labels: '{instance="a"}', value: 1}]
 
+  - name: one agent lacks CPU, one is paused once, and one is a little late
+    interval: 1m
+    input_series:
+      - {series: 'muster_own_delay_seconds_total{job="muster", instance="a"}', values: '0+30x20'}
+      - {series: 'muster_own_delay_seconds_total{job="muster", instance="b"}', values: '0x4 120x15'}
+      - {series: 'muster_own_delay_seconds_total{job="muster", instance="c"}', values: '0+3x20'}
+    promql_expr_test:
+      - expr: count by (instance) (count_over_time(ALERTS{alertname="MusterStarved", alertstate="firing"}[20m]))
+        eval_time: 20m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+
   - name: leaders come and go, a disk stalls, agents fail, a view grows old
     interval: 1m
     input_series:

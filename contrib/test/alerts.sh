@@ -61,7 +61,7 @@ step healthy
 # Rates need two samples. The recording rule shows that the rules have seen them.
 is 16 value 'count(count_over_time(muster:was_leader[1m]) >= 4 and on (job, instance) count_over_time(muster_build_info[1m]) >= 2)'
 is ok rule_health
-is '' series ALERTS alertname job instance
+is '' series 'ALERTS{alertname!="MusterStarved"}' alertname job instance # a busy machine rightly fires that one
 for job in "${jobs[@]}"; do is 1 value "$(panel '^Leader$' "$job")"; done
 panel . muster | while read -r expr; do promql "$expr" >/dev/null || fail "the dashboard's query $expr"; done
 counts=('Services down' 'Services degraded' 'Unhealthy services' 'Failed agents' 'Critical checks' 'Services in panic mode.*')

@@ -106,11 +106,11 @@ for i in $((leader % 3 + 1)) $(((leader + 1) % 3 + 1)) "$leader" 4; do # the lea
   await 60 'the servers are healthy' muster operator autopilot health
   is 1 value 'max(muster_autopilot_failure_tolerance)'
 done
-# The slow recursor and the maintenance have lasted longer than any alert waits.
+# The slow recursor and the maintenance have lasted longer than any alert waits. A busy machine rightly fires MusterStarved.
 slow='histogram_quantile(0.99, rate(muster_dns_query_duration_seconds_bucket{job="muster"}[12s])) > 0.1'
 poll 60 1 value "count_over_time(count($slow)[${wait_seconds}s:1s]) >= bool $wait_seconds" || fail 'the recursor is not slow'
 is 2 value 'max(muster_service_instances{job="muster", service="batch", status="maintenance"})'
-is '' series 'count_over_time(ALERTS{alertstate="firing"}[1h])' alertname job instance service
+is '' series 'count_over_time(ALERTS{alertstate="firing", alertname!="MusterStarved"}[1h])' alertname job instance service
 
 step 'db is down, web is degraded, batch is gone, a hold has no end, and the recursor is dead'
 muster maint -disable -service-name db
