@@ -43,7 +43,7 @@ func TestOwnDelayBlamesNoInstance(t *testing.T) {
 		{"a stall outlasts the timeout", 0, stall, false, ""},
 		{"a stall outlasts many short ones", time.Second, stall, false, ""},
 		{"a hang still ends at the timeout", 0, starve, true, "9:late 13:critical"},
-		{"or after a fair running time", time.Second, starve, true, "19:critical"},
+		{"or after a fair running time", time.Second, starve, true, "16:critical"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -115,8 +115,8 @@ func TestOnlyADelayedAgentRestrainsItsProbes(t *testing.T) {
 		stall, takes time.Duration
 		wantAtOnce   int
 	}{
-		{"on time", 0, 10 * time.Millisecond, 100},
-		{"delayed", time.Second, 10 * time.Millisecond, restrainedProbes},
+		{"on time", 0, time.Millisecond, 100},
+		{"delayed", time.Second, time.Millisecond, restrainedProbes},
 		{"hung targets keep no turn", time.Second, time.Hour, 100},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestOnlyADelayedAgentRestrainsItsProbes(t *testing.T) {
 				defs = append(defs, tcpCheck(fmt.Sprint(i), time.Minute))
 			}
 			r.Reconcile(defs, nil)
-			advance(2 * time.Second)
+			advance(300 * time.Millisecond)
 			r.Close()
 
 			if len(s.starts) != 100 || s.peak != c.wantAtOnce {
@@ -138,4 +138,18 @@ func TestOnlyADelayedAgentRestrainsItsProbes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOwnDelayBringsNoSlowInstanceBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &recorder{}
+		r, agent := delayedRunner(t, o)
+		r.stubProbe((&spy{takes: 1400 * time.Millisecond}).probe)
+		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", time.Second)}, nil)
+
+		agent.Starve(30*time.Second, 300*time.Millisecond)
+		if got := o.statuses(); got == "" || strings.Contains(got, "passing") {
+			t.Errorf("an instance that is slower than its timeout is %q", got)
+		}
+	})
 }

@@ -98,12 +98,12 @@ func (p *prober) probeOnce(ctx context.Context, extra bool) (a attempt, ok bool)
 // tryFairly runs a probe, and repeats it if the agent itself may have caused its failure.
 //
 // A starved agent may need longer than a timeout to send a request and to read the reply. So a timeout counts only if
-// the agent has run for twice the time that the target last needed. Otherwise the next probe gets more time, to
-// allow for the delay. A timeout that counted only running time would keep a hung instance for minutes.
+// the agent has run for a fair part of it. Otherwise the next probe gets more time, to allow for the delay. A timeout that
+// counted only running time would keep a hung instance for minutes.
 func (p *prober) tryFairly(ctx context.Context) attempt {
 	timeout, note := p.timeout(time.Now())
 	cause := fmt.Errorf("no answer within %v%s", timeout, note)
-	fairTime := min(timeout, max(minFairTime, 2*p.lastTook))
+	fairTime := p.fairTime(timeout)
 
 	for first := true; ; first = false {
 		a := p.try(ctx, timeout, cause)
@@ -120,6 +120,18 @@ func (p *prober) tryFairly(ctx context.Context) attempt {
 			return a
 		}
 	}
+}
+
+// fairTime returns for how long the agent must have run before a timeout counts. It is 0 for a check that has failed
+// already: more time would bring an instance back that is slower than its timeout.
+func (p *prober) fairTime(timeout time.Duration) time.Duration {
+	if v := p.check.current(); v.status == catalog.Critical && !v.unconfirmed() {
+		return 0
+	}
+
+	forAgent := min(timeout/2, minFairTime)
+	forTarget := min(timeout, 2*p.lastTook)
+	return max(forAgent, forTarget)
 }
 
 // delayFor returns the delay to expect within a running time, if the agent stays as busy as in this attempt.

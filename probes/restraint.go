@@ -14,7 +14,7 @@ const (
 
 	restrainedProbes = 2
 	// After startTime a probe waits for its target, which takes no CPU.
-	startTime = 50 * time.Millisecond
+	startTime = 5 * time.Millisecond
 )
 
 // restraint lets a delayed agent start only a few probes at a time.

@@ -101,7 +101,7 @@ func newSchedule(c *check) *schedule {
 		limit: rate.NewLimiter(rate.Every(catalog.MinInterval), wakeBurst), due: time.Now(), backoff: initialRetry,
 		failures: failureHistory{succeeded: c.succeeded},
 	}
-	if !c.edited { // an edited check still has its old target's status, so probe it at once
+	if !c.edited { // an edited check still has its old target's status, so it waits only for its place in the batch
 		s.due = s.soon()
 	}
 	s.due = s.due.Add(c.place.firstDelay(s.pace.interval))

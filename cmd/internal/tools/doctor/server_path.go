@@ -49,8 +49,7 @@ func evaluateServerPath(info stats.Values) []Finding {
 	feed := withPathCode(info.Problem(stats.FeedError))
 	cause := strings.ReplaceAll(feed.Text, "\n", ": ")
 
-	timedOut := feed.Code == stats.Unreachable || feed.Code == stats.HandshakeHangs
-	if timedOut && info.Flag(stats.Starved) {
+	if feed.Code == stats.HandshakeHangs && info.Flag(stats.Starved) {
 		return fail(cpuFirst, "the agent does not connect to the servers in time, so writes fail and %s (%s)", effect, cause)
 	}
 
