@@ -49,8 +49,24 @@
   tasks:
     - ansible.builtin.import_tasks: tasks/upgrade.yml
 
-# This comes last, because a definition may need the new release.
-- name: Define the services
+# This follows the upgrades, because a setting or a definition may need the new release.
+- name: Validate the settings and the services
+  hosts: muster_servers:muster_clients
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_tasks: tasks/validate.yml
+
+- name: Change the settings of one host at a time, and stop at the first failure
+  hosts: muster_changed_followers:muster_changed_leader:muster_changed_clients
+  become: true
+  gather_facts: false
+  serial: 1
+  any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_tasks: tasks/settings.yml
+
+- name: Define the services, and set up the resolver
   hosts: muster_servers:muster_clients
   become: true
   gather_facts: false
@@ -59,3 +75,4 @@
 
     # A revoked host reloads without an error, but its services are not in DNS.
     - ansible.builtin.import_tasks: tasks/ready.yml
+    - ansible.builtin.import_tasks: tasks/resolver.yml

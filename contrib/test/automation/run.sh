@@ -2,7 +2,7 @@
 # Runs contrib/ansible over SSH and contrib/cloud-init on booted hosts, while a client looks up names and writes keys.
 # Usage: contrib/test/automation/run.sh [MUSTER-BINARY]. Needs root. PARTS=upgrade runs only that part.
 . "$(dirname "$0")/../lib.sh"
-require ansible-playbook:ansible-core ssh:openssh-client
+require ansible-playbook:ansible-core ssh:openssh-client promtool:prometheus
 setup "$@"
 
 # The hosts have fixed addresses, and all Podmans of a machine keep their leases in /run/containers.
@@ -21,7 +21,7 @@ mount -t tmpfs run /run/containers
 step 'an image with sshd and cloud-init, and the packages of this tree and of the last release'
 # cloud-init reads only a local seed, and never asks the network for one.
 # shellcheck disable=SC2016 # mmdebstrap sets $1
-spawn image make_image automation bookworm --include=python3-apt,xz-utils,openssh-server,cloud-init \
+spawn image make_image automation bookworm --include=python3-apt,xz-utils,openssh-server,cloud-init,systemd-resolved \
   --customize-hook='echo "datasource_list: [NoCloud]" >"$1/etc/cloud/cloud.cfg.d/99-seed-only.cfg"'
 image=$!
 releases=("$last_release")
@@ -30,7 +30,7 @@ build_old_packages
 wait $image || fail 'the image'
 
 # The part cloud_init uses the cluster of the part before it.
-for part in ${PARTS:-rebuild upgrade cloud_init}; do
+for part in ${PARTS:-rebuild upgrade cloud_init settings}; do
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/automation/$part.sh"
 done

@@ -11,13 +11,15 @@ ssh-keygen -q -t ed25519 -N '' -f "$tmp/key"
 
 # --- Hosts
 
-# new_site copies the playbook out of the package.
+# new_site copies the playbook out of the package. It sets the example inventory aside, as example.yml.
 new_site() {
   destroy_all
   rm -rf "$site"
   dpkg -x "$packages"/*.deb "$tmp/unpacked"
   mv "$tmp/unpacked/usr/share/doc/muster/examples/ansible" "$site"
   cp "$packages"/*.deb "$site/muster.deb"
+  mv "$site/inventory.yml" "$site/example.yml"
+  cp "$repo/contrib/test/automation/plain.yml" "$site/inventory.yml"
   mkdir "$site/host_vars"
 }
 
