@@ -15,7 +15,7 @@
     copy_files: |
       # copy_files FROM TO: a file that FROM lacks also leaves TO.
       copy_files() {
-        for file in ansible-settings.json ansible-services.json; do
+        for file in site-ansible.json ansible-services.json; do
           if [ -e "$1/$file" ]; then
             cp -p "$1/$file" "$2/.$file.tmp"
             mv "$2/.$file.tmp" "$2/$file"

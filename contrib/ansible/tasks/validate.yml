@@ -14,7 +14,7 @@
         install -d -g muster -m 750 /run/muster-ansible /run/muster-ansible/new
         cd /run/muster-ansible/new
         ln -s /etc/muster.d/* .
-        rm -f ansible-services.json ansible-settings.json
+        rm -f ansible-services.json site-ansible.json
       changed_when: false
 
     - name: Add the services
@@ -27,10 +27,11 @@
       no_log: true # a definition may have a token or a password
       diff: false
 
+    # The name sorts after enrolment.json, which would otherwise override keys such as "ui".
     - name: Add the settings
       ansible.builtin.copy:
         content: "{{ muster_settings | to_nice_json }}\n"
-        dest: /run/muster-ansible/new/ansible-settings.json
+        dest: /run/muster-ansible/new/site-ansible.json
         group: muster
         mode: "0640"
       when: muster_settings | default({}, true) != {}
@@ -41,9 +42,8 @@
     - name: Compare them with the present files
       ansible.builtin.shell: |
         cd /run/muster-ansible
-        for kind in services settings; do
-          diff -qN new/ansible-$kind.json /etc/muster.d/ansible-$kind.json >/dev/null || echo $kind
-        done
+        diff -qN new/ansible-services.json /etc/muster.d/ansible-services.json >/dev/null || echo services
+        diff -qN new/site-ansible.json /etc/muster.d/site-ansible.json >/dev/null || echo settings
 
         # A cancelled run may have replaced the settings without a restart.
         if [ -e former ]; then echo settings; fi

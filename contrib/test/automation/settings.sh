@@ -4,8 +4,8 @@
 . "$repo/contrib/test/systemd/manual.sh"
 hosts=(server1 server2 server3 web1)
 
-files() { on "$1" sh -c 'cat /etc/muster.d/ansible-*' | sha256sum; }
-has_setting() { on "$1" grep -c "$2" /etc/muster.d/ansible-settings.json; }
+files() { on "$1" sh -c 'cat /etc/muster.d/*ansible*' | sha256sum; }
+has_setting() { on "$1" grep -c "$2" /etc/muster.d/site-ansible.json; }
 
 step 'the example inventory founds a cluster, and a second run changes nothing'
 new_site
@@ -23,8 +23,10 @@ former=$(files web1)
 script_service='"muster_services": [{"name": "web", "port": 8080, "check": {"http": "/"}},
   {"name": "job", "check": {"args": ["true"], "interval": "1s"}}]'
 play_fails 'script checks are off' --limit web1 -e "{\"muster_settings\": {}, $script_service}"
-play_fails 'enrolment.json' --limit web1 -e '{"muster_settings": {"datacenter": "other"}}'
-has 'The host keeps its files' "$tmp/play" || fail "the validation has missed the other files: $(play_errors)"
+on web1 tee /etc/muster.d/own.json <<<'{"check": {"name": "own", "args": ["true"], "interval": "1s"}}' >/dev/null
+play_fails '/new/own.json' --limit web1 -e '{"muster_settings": {}}'
+on web1 rm /etc/muster.d/own.json
+play_fails 'The host keeps its files: ' --limit web1 -e '{"muster_settings": {"datacenter": "other"}}'
 is "$former" files web1
 
 step '--check names a restart, and makes none'
@@ -55,7 +57,7 @@ play --limit web1 -e "{$script_service}"
 is "${address[web1]}" lookup server1 job
 play --limit web1 -e '{"muster_settings": {}}'
 is '' lookup server1 job
-on web1 test ! -e /etc/muster.d/ansible-settings.json || fail 'the settings are still there'
+on web1 test ! -e /etc/muster.d/site-ansible.json || fail 'the settings are still there'
 
 step 'a run ends before its restart, and is repeated'
 sed -i.whole 's/ansible.builtin.command: systemctl restart muster/ansible.builtin.meta: end_host/' "$site/tasks/settings.yml"
