@@ -126,6 +126,6 @@ is 150 instances 84
 
 step 'HAProxy keeps its servers without the agent'
 stop "$agent"
-sleep 2 # it asks once a second
+sleep 5 # longer than "hold nx"
 [ "$(statuses 80)" = 200 ] || fail 'requests fail while the agent is down'
 echo 'proxies test passed'
