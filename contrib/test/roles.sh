@@ -21,7 +21,7 @@ run_redis() {
 }
 # manual_file HOST HEADING: prints the first service file below a heading of the manual, for a host's address.
 manual_file() {
-  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
+  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' | sed -E "s/ADDRESS|127.0.0.1/${ip[$1]}/"
 }
 service_file() { manual_file "$1" 'Name the primary'; }
 

@@ -7,7 +7,7 @@ install -d -o postgres /run/postgresql data
 runuser -u postgres -- "$programs/initdb" --no-sync --no-locale --auth-local peer --auth-host scram-sha-256 data >initdb.log
 
 run_postgres() {
-  spawn_as postgres postgres "$programs/postgres" -D data -c fsync=off "$@"
+  spawn_as postgres postgres "$programs/postgres" -D data -c fsync=off -h "${ip[a]}" "$@"
   database=$!
 }
 pg_isready_code() {
@@ -18,14 +18,15 @@ pg_isready_code() {
 step 'a primary'
 run_postgres
 await 60 'the role is created' runuser -u postgres -- psql -c "$(recipe PostgreSQL sql)"
+save_password muster.pgpass
 add_client a < <(recipe PostgreSQL json)
 passes postgres
 
 hangs_and_recovers postgres "$database"
 
-step 'it refuses every login'
+step 'it refuses every login over the network'
 cp data/pg_hba.conf pg_hba.conf
-echo 'local all all reject' >data/pg_hba.conf
+printf 'local all all peer\nhost all all all reject\n' >data/pg_hba.conf
 kill -HUP "$database"
 fails postgres 'rejects connection'
 is 0 pg_isready_code

@@ -21,16 +21,22 @@ stop "$database"
 run_redis --key-load-delay 2000 --loading-process-events-interval-bytes 1024
 fails redis -LOADING
 
-step 'a replica'
+step 'a replica that has never synchronised'
 crash "$database"
-run_redis --port 6380 --dbfilename primary.rdb
 run_redis --replicaof 127.0.0.1 6380
+fails redis 'master_link_status:down'
+
+step 'a replica'
+run_redis --port 6380 --dbfilename primary.rdb
 await_match 60 'it follows its primary' '*master_link_status:up*' redis-cli info replication
 passes redis
 
+step 'a replica that has lost its primary'
+crash "$database"
+await_match 60 'it still passes' 'passing: *master_link_status:down*' results
+
 step 'it asks for a password'
-tell acl setuser muster on '>secret' +ping
 tell config set requirepass other
 fails redis -NOAUTH
-recipe Redis json | jq '.service.check.send |= "AUTH muster secret\r\n" + .' | change_services a
+REDISCLI_AUTH=other tell acl setuser muster on '>secret' +ping +info
 passes redis

@@ -26,6 +26,7 @@ if ! isolate --net --mount; then
   exit
 fi
 . "$repo/contrib/test/lib/hosts.sh"
+. "$repo/contrib/test/systemd/manual.sh"
 unset "${!PG@}" "${!MYSQL_@}"
 
 # --- A host like that of a package: the agent has a user of its own, and the databases have their usual sockets
@@ -67,13 +68,19 @@ run_nginx() {
   nginx=$!
 }
 
+# filled fills in the placeholders of the manual for the client a.
+filled() { sed "s/ADDRESS/${ip[a]}/; s/CHECK_SECRET/secret/"; }
+
+# save_password FILE: runs the block of the manual that writes a check's password. This script is root already.
+save_password() { block_with "$repo/contrib/docs/reference/health.md" sh "$1" | filled | sed 's/sudo //' | sh -e; }
+
 # recipe HEADING LANGUAGE: prints the first block of code in that language below a heading of the manual.
 recipe() {
   awk -v heading="$1" -v fence='```'"$2" '
     $0 ~ "^#+ " heading "$" { below = 1 }
     inside && /^```/ { exit }
     inside { print }
-    below && $0 == fence { inside = 1 }' "$repo"/contrib/docs/{use/services,reference/health}.md | grep .
+    below && $0 == fence { inside = 1 }' "$repo"/contrib/docs/{use/services,reference/health}.md | filled | grep .
 }
 
 # results prints the status and output of each check of the client a.
