@@ -44,7 +44,7 @@ var examples = map[string][]example{
 	},
 	"snapshot save":    {{"Back up the cluster.", "backup.snap"}},
 	"invite create":    {{"Invite five clients that may register only web.", "-uses 5 -service web"}},
-	"acl token create": {{"Make a token for the service web.", "-service-identity web"}},
+	"acl token create": {{"Make a token for the service web.", "-service-identity web -description web"}},
 }
 
 // examplesOf returns the examples of a command, such as "kv get", as lines for a shell.

@@ -169,6 +169,6 @@ For any number of clients, within 1 day. They may register any service:
 %[3]s
 
 The management token is in %[4]s. Keep a copy in a safe place.
-A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s
-A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s
+A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s -description Prometheus
+A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s -description UI
 `
