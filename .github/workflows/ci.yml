@@ -39,7 +39,7 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        exclude: [{stage: systemd}, {stage: automation}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
+        exclude: [{stage: systemd}, {stage: automation}, {stage: guides}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
     steps:
       - uses: actions/checkout@v4
         with:
@@ -61,7 +61,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [systemd, automation, containers, sources, bridges, pod]
+        stage: [systemd, automation, guides, containers, sources, bridges, pod]
     steps:
       - uses: actions/checkout@v4
         with:
