@@ -4,6 +4,7 @@
 # Usage: contrib/test/guides/run.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../lib.sh"
 setup "$@"
+isolate -m || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
 . "$repo/contrib/test/lib/debian.sh"

@@ -10,6 +10,7 @@ save server1 hcl key_prefix /root/app.hcl
 run server1 'token create' >/dev/null
 call cat /root/app.token | on web1 install -m 600 /dev/stdin /root/app.token
 
+# shellcheck disable=SC2034 # for the function shell
 token_line=$(block web1 sh MUSTER_HTTP_TOKEN_FILE)
 enter web1 'put app/color blue'
 is blue run server1 'color?raw'
