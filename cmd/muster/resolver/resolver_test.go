@@ -301,15 +301,20 @@ func TestResolverPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	replayed, noAgent := 0, map[string]string{"MUSTER_HTTP_ADDR": "unix://" + filepath.Join(root, "none.sock")}
-	for _, block := range strings.Split(string(page), "```console\n")[1:] {
-		line, want, _ := strings.Cut(block[:strings.Index(block, "```")], "\n")
+	for _, block := range strings.Split(string(page), "```sh\n")[1:] {
+		line, _, _ := strings.Cut(block, "\n")
 		if !strings.Contains(line, "/srv/image") {
 			continue
 		}
 		replayed++
 		stdout, stderr, code := consoletest.Run(t, program, "", noAgent, consoletest.SplitArgs(strings.ReplaceAll(line, "/srv/image", root))[2:]...)
-		if code != 0 || stdout != want {
-			t.Errorf("%s: %d %s\n%s\nand the page says\n%s", line, code, stderr, stdout, want)
+		if code != 0 {
+			t.Fatalf("%s: %d %s\n%s", line, code, stderr, stdout)
+		}
+
+		written, err := os.ReadFile(filepath.Join(root, "etc/unbound/unbound.conf.d/muster.conf"))
+		if err != nil || !strings.Contains(string(written), "stub-addr: 127.0.0.1@8600") {
+			t.Errorf("%s: the image does not ask the agent: %v\n%s", line, err, written)
 		}
 	}
 	if replayed == 0 {
