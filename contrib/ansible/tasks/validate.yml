@@ -42,8 +42,11 @@
     - name: Compare them with the present files
       ansible.builtin.shell: |
         cd /run/muster-ansible
-        diff -qN new/ansible-services.json /etc/muster.d/ansible-services.json >/dev/null || echo services
-        diff -qN new/site-ansible.json /etc/muster.d/site-ansible.json >/dev/null || echo settings
+        content() { [ ! -e "$1" ] || cat "$1"; }
+        same() { [ "$(content "new/$1")" = "$(content "/etc/muster.d/$1")" ]; }
+
+        same ansible-services.json || echo services
+        same site-ansible.json || echo settings
 
         # A cancelled run may have replaced the settings without a restart.
         if [ -e former ]; then echo settings; fi
