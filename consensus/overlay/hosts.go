@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
@@ -21,6 +22,7 @@ const (
 // deadHosts holds the hosts that gossip considers dead and the copy does not. It is empty while the copy is current.
 type deadHosts struct {
 	gossip Gossip
+	own    *owndelay.Meter
 
 	changed  <-chan struct{} // closed when the members have changed
 	snap     *state.Snapshot // of the last update
@@ -56,11 +58,20 @@ func (d *deadHosts) update(snap *state.Snapshot, stale bool, now time.Time) (cha
 		d.cutOffAt = now
 	}
 	for _, h := range d.gone {
-		believed := now.Sub(d.cutOffAt) >= trustTime && (h.Status != gossip.Failed || h.Declared || now.Sub(h.Since) >= refuteTime)
+		believed := now.Sub(d.cutOffAt) >= trustTime && !d.mayRefute(h, now)
 		changed = changed || believed != h.believed
 		h.believed = believed
 	}
 	return changed
+}
+
+// mayRefute reports whether a host still has time to deny its death. A starved agent reads the denial late, so only its
+// running time counts.
+func (d *deadHosts) mayRefute(h *deadHost, now time.Time) bool {
+	if h.Status != gossip.Failed || h.Declared {
+		return false
+	}
+	return d.own.RanWithin(now.Sub(h.Since)) < refuteTime
 }
 
 // read lists the hosts again. It reports whether one that was believed dead has changed or returned.

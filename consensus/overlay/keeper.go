@@ -104,7 +104,7 @@ type Keeper struct {
 func NewKeeper(cfg Config) *Keeper {
 	k := &Keeper{
 		cfg: cfg, own: newOwnFacts(cfg.Node, cfg.Store, cfg.Changes),
-		others: &notices{gossip: cfg.Gossip, log: cfg.Logger}, hosts: &deadHosts{gossip: cfg.Gossip},
+		others: &notices{gossip: cfg.Gossip, log: cfg.Logger}, hosts: &deadHosts{gossip: cfg.Gossip, own: cfg.OwnDelay},
 	}
 	k.load()
 	return k
@@ -183,8 +183,7 @@ func (k *Keeper) pass(now time.Time) (next time.Duration) {
 // waitedForFeed returns the part of the copy's age in which this agent ran. After a start or a stall, the copy is old
 // because the agent did not read its feed. That is no news for others.
 func (k *Keeper) waitedForFeed(age time.Duration, now time.Time) time.Duration {
-	elapsed := min(age, now.Sub(k.started), owndelay.Window)
-	return elapsed - k.cfg.OwnDelay.Within(elapsed)
+	return k.cfg.OwnDelay.RanWithin(min(age, now.Sub(k.started), owndelay.Window))
 }
 
 // nextPass returns how long only events can change the result of a pass.

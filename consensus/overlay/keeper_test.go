@@ -534,3 +534,21 @@ func TestOnlyLastingExclusionsAreLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestAStalledAgentWaitsForARefutation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		process := delaytest.Start(t)
+		hosts := &deadHosts{own: process.Meter}
+		accused := &deadHost{Member: gossip.Member{Status: gossip.Failed, Since: time.Now()}}
+
+		process.Stall(5 * time.Second)
+		if !hosts.mayRefute(accused, time.Now()) {
+			t.Error("the stall has used up the host's time")
+		}
+
+		time.Sleep(refuteTime)
+		if hosts.mayRefute(accused, time.Now()) {
+			t.Error("the host's time does not end")
+		}
+	})
+}

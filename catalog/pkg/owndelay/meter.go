@@ -123,5 +123,10 @@ func (m *Meter) Within(last time.Duration) time.Duration {
 	return sum
 }
 
+// RanWithin returns the running time within a time before now. It knows no delay before the Window.
+func (m *Meter) RanWithin(last time.Duration) time.Duration {
+	return last - m.Within(min(last, Window))
+}
+
 // Starved reports whether the recent delay can explain timeouts. Advice about networks and disks would mislead then.
 func (m *Meter) Starved() bool { return m.Within(Window) >= starvedDelay }
