@@ -58,6 +58,9 @@ groups:
       - record: muster:used_tag_status
         expr: muster:tag_status == 0 or (muster:tag_status and last_over_time(muster:used_tag_status[6h]))
 
+      - record: muster:tag_vacant
+        expr: muster:tag_status == bool 2
+
       - alert: MusterServiceDown
         expr: muster:service_status == 2 or muster:services_unnamed{status="down"} > 0
         for: 1m
@@ -106,18 +109,24 @@ groups:
       - alert: MusterServiceFlapping
         # In a crash loop, each good sample restarts the wait of MusterServiceDown. Five changes are three outages.
         expr: >-
-          changes(muster:service_down[15m]) >= 5
+          (changes(muster:service_down[15m]) >= 5
+          or on (job, cluster, datacenter, service) changes(muster:tag_vacant[15m]) >= 5)
+          and on (job, cluster, datacenter, service) muster:service_status
           unless on (job, cluster, datacenter, service) ALERTS{alertname="MusterServiceDegraded", alertstate="firing"}
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.datacenter }}: {{ $labels.service }} keeps losing all of its healthy instances"
+          summary: >-
+            {{ $labels.datacenter }}: {{ $labels.service }} keeps losing
+            {{ with $labels.tag }}the holder of the tag {{ . }}{{ else }}all of its healthy instances{{ end }}
           description: "muster history {{ $labels.service }} shows each failure."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceflapping"
 
       - alert: MusterServiceLate
-        # An instance that fails some of its probes is late and critical in turn.
-        expr: avg_over_time(muster:service_impaired[5m]) > 0.5 and avg_over_time(muster:service_late[5m]) > 0.2
+        # An instance that fails some of its probes is late and critical in turn. The last term drops a removed service.
+        expr: >-
+          avg_over_time(muster:service_impaired[5m]) > 0.5 and avg_over_time(muster:service_late[5m]) > 0.2
+          and muster:service_late
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -338,6 +338,22 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{instance="a"}', value: 1}]
 
+  - name: a primary comes and goes, and services that flapped or were late are removed
+    interval: 1m
+    input_series:
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="s", datacenter="d"}', values: '0x12'}
+      - {series: 'muster_services_unnamed{job="muster", instance="s", datacenter="d"}', values: '0x12'}
+      - {series: 'muster_service_status{job="muster", instance="s", datacenter="d", service="db"}', values: '0x12'}
+      - {series: 'muster_tag_status{job="muster", instance="s", datacenter="d", service="db", tag="primary"}', values: '0 2 0 2 0 2 0x6'}
+      - {series: 'muster_service_status{job="muster", instance="s", datacenter="d", service="flapped"}', values: '2 0 2 0 2 0 stale'}
+      - {series: 'muster_service_instances_late{job="muster", instance="s", datacenter="d", service="late"}', values: '1 stale'}
+      - {series: 'muster_service_instances_in_dns{job="muster", instance="s", datacenter="d", service="late"}', values: '0 stale'}
+      - {series: 'muster_service_instances{job="muster", instance="s", datacenter="d", service="late", status="critical"}', values: '0 stale'}
+    promql_expr_test:
+      - expr: count by (service, tag) (count_over_time(ALERTS{alertname=~"MusterService(Flapping|Late)", alertstate="firing"}[12m]))
+        eval_time: 12m
+        exp_samples: [{labels: '{service="db", tag="primary"}', value: 1}]
+
   - name: leaders come and go, a disk stalls, agents fail, a view grows old
     interval: 1m
     input_series:
