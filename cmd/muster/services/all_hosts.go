@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/stats"
 	"muster/cmd/muster/console"
 )
 
@@ -26,6 +28,38 @@ func hostOf(c *cli.Context, agent *client.Client) string {
 	return console.Cell(self.Config.NodeName)
 }
 
+// staleAfter is the age from which a catalog is stale.
+const staleAfter = 5 * time.Second
+
+// warnIfStale says that a list may be outdated. It cannot tell with a token that may not read the agent.
+func warnIfStale(c *cli.Context, agent *client.Client, advice io.Writer) {
+	self, err := agent.Self(c.Context)
+	if err != nil {
+		return
+	}
+
+	if age, _ := stats.Values(self.Stats).Duration(stats.CatalogAge); age >= staleAfter {
+		fmt.Fprintf(advice, "Warning: the agent's catalog is %s old, so later changes are missing.\n", age.Round(time.Second))
+	}
+}
+
+// withoutCopiesOfHolds drops the checks that only show a hold as maintenance to Consul's clients.
+func withoutCopiesOfHolds(checks []api.HealthCheck) []api.HealthCheck {
+	type reason struct{ node, instance, notes string }
+
+	held := map[reason]bool{}
+	for _, k := range checks {
+		if catalog.OriginOfCheck(k.CheckID, k.ServiceID) == catalog.FromHold {
+			held[reason{k.Node, k.ServiceID, k.Notes}] = true
+		}
+	}
+
+	return slices.DeleteFunc(checks, func(k api.HealthCheck) bool {
+		isMaintenance := catalog.OriginOfCheck(k.CheckID, k.ServiceID) == catalog.FromMaintenance
+		return isMaintenance && held[reason{k.Node, k.ServiceID, k.Notes}]
+	})
+}
+
 func (s *commandSet) checksOfAllHosts(c *cli.Context, agent *client.Client) error {
 	query := client.Query{Stale: true, Filter: c.String("filter")}
 	checks, err := agent.ChecksIn(c.Context, cmp.Or(c.String("status"), "any"), query)
@@ -33,12 +67,14 @@ func (s *commandSet) checksOfAllHosts(c *cli.Context, agent *client.Client) erro
 		return err
 	}
 
-	checks = slices.DeleteFunc(checks, func(k api.HealthCheck) bool {
+	checks = slices.DeleteFunc(withoutCopiesOfHolds(checks), func(k api.HealthCheck) bool {
 		return !selectsService(c.String("service"), k.ServiceName, k.ServiceID)
 	})
 	slices.SortStableFunc(checks, func(a, b api.HealthCheck) int { return worstFirst(a.Status, b.Status) })
 
 	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
+		warnIfStale(c, agent, advice)
+
 		if len(checks) == 0 {
 			fmt.Fprintln(advice, s.NoResults("No checks match on any host."))
 			return
@@ -59,11 +95,13 @@ func (s *commandSet) maintOfAllHosts(c *cli.Context, agent *client.Client) error
 		return err
 	}
 
-	checks = slices.DeleteFunc(checks, func(k api.HealthCheck) bool {
+	checks = slices.DeleteFunc(withoutCopiesOfHolds(checks), func(k api.HealthCheck) bool {
 		return catalog.OriginOfCheck(k.CheckID, k.ServiceID) != catalog.FromMaintenance
 	})
 
 	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
+		warnIfStale(c, agent, advice)
+
 		holds, _ := s.availableHolds(c, agent) // it says so if they are unknown
 		printHolds(w, holds)
 
