@@ -138,7 +138,8 @@ func (s *schedule) wait(ctx context.Context) bool {
 			s.recheck = recheckPlan{at: time.Now(), delay: initialRetry}
 			return true
 		case <-c.reregistered:
-			if s.lastResult == catalog.Critical && !c.current().unconfirmed() { // an early probe would confirm a gap
+			// An early regular probe would confirm a gap, or count a failure that only a recheck has seen.
+			if v := c.current(); s.lastResult == catalog.Critical && v.failures > 0 && !v.unconfirmed() {
 				s.pace.retry, s.due = initialRetry, s.soon()
 				s.arm(time.Now())
 			}

@@ -78,6 +78,8 @@ func (d *deployment) do(steps string) {
 			_, err = d.Drain(nil, id, "")
 		case "enable", "disable":
 			err = d.SetMaintenance(nil, id, verb == "enable", "", 0)
+		case "register":
+			d.register(catalog.CheckDefinition{})
 		case "threshold":
 			d.register(catalog.CheckDefinition{FailuresBeforeCritical: 3})
 		case "observers":
@@ -112,6 +114,7 @@ func TestTheEndOfADrain(t *testing.T) {
 	for _, row := range []struct{ name, steps, want string }{
 		{"a good version is back at once", "drain web, disable web", ""},
 		{"the wait makes no check critical", "drain web, it fails, disable web, 50s", drained},
+		{"nor does a program that registers itself", "drain web, it fails, disable web, register, 50s", drained},
 		{"a slow start is noticed soon", "drain web, it fails, disable web, 1s, it works, 1s", ""},
 		{"a broken version becomes a failure", "drain web, it fails, disable web, 60s", "port"},
 		{"and returns when it works", "drain web, it fails, disable web, 60s, it works, 60s", ""},
@@ -139,4 +142,13 @@ func TestTheEndOfADrain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestADrainOutlastsTheCacheOfNginx(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wait, err := newHost(t, 1).Drain(nil, "", "")
+		if err != nil || wait != 3*time.Second {
+			t.Errorf("the wait is %v, and the error %v", wait, err)
+		}
+	})
 }

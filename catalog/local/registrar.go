@@ -214,7 +214,7 @@ func (r *Registrar) Drain(by *command.Author, serviceID, reason string) (time.Du
 		return 0, err
 	}
 	r.awaitService(serviceID)
-	return r.DrainTime(serviceID), nil
+	return max(r.DrainTime(serviceID), minDrainWait), nil
 }
 
 // CheckState implements httpapi.Registrations.
@@ -385,6 +385,10 @@ func (r *Registrar) awaitOverlay(snap *state.Snapshot) {
 
 // drainMargin is the time for a change to reach all agents. It is added to the DNS TTL.
 const drainMargin = time.Second
+
+// minDrainWait is the least wait before a deployment. Proxies cache even a TTL of 0. nginx counts in whole seconds, so
+// with "valid=1s" it uses an answer for up to two.
+const minDrainWait = 2*time.Second + drainMargin
 
 // DrainTime returns how long DNS answers may still name a service instance after its removal. An empty serviceID means
 // any instance of this node. It assumes that other agents have the same TTLs.

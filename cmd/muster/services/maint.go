@@ -150,7 +150,7 @@ func (s *commandSet) drainCommand() *cli.Command {
 			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node; the agent does not leave"},
 			console.SwitchFlag("stay", "keep the agent in the cluster"),
 			console.YesFlag(),
-			&cli.DurationFlag{Name: "wait", Usage: "wait for `DURATION` instead of the longest TTL plus a second"},
+			&cli.DurationFlag{Name: "wait", Usage: "wait for `DURATION` instead of the longest TTL plus a second, and at least 3s"},
 		),
 		Action: s.drain,
 	}
