@@ -52,6 +52,21 @@
 
     - ansible.builtin.import_tasks: healthy.yml
 
+    # With a wrong token the agent is ready, but DNS refuses every name.
+    - name: Ask for the state of its tokens
+      ansible.builtin.command: muster doctor -format json
+      register: muster_doctor
+      failed_when: muster_doctor.stdout == ''
+      changed_when: false
+
+    - name: Require tokens that work
+      vars:
+        findings: "{{ muster_doctor.stdout | from_json | selectattr('Check', 'eq', 'tokens') | map(attribute='Text') }}"
+        unusable: "{{ findings | select('search', 'cannot be used') | join('; ') }}"
+      ansible.builtin.fail:
+        msg: "{{ unusable }}"
+      when: unusable != ''
+
     - name: Forget the former files
       ansible.builtin.file:
         path: /run/muster-ansible/former

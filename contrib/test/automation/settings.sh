@@ -27,6 +27,7 @@ on web1 tee /etc/muster.d/own.json <<<'{"check": {"name": "own", "args": ["true"
 play_fails '/new/own.json' --limit web1 -e '{"muster_settings": {}}'
 on web1 rm /etc/muster.d/own.json
 play_fails 'The host keeps its files: ' --limit web1 -e '{"muster_settings": {"datacenter": "other"}}'
+play_fails 'Remove node_name' --limit web1 -e '{"muster_settings": {"node_name": "other"}}'
 is "$former" files web1
 
 step '--check names a restart, and makes none'
@@ -67,6 +68,10 @@ before=$(started web1)
 play --limit web1
 [ "$(started web1)" != "$before" ] || fail 'the agent still runs with its former settings'
 finish_traffic
+
+step 'a token that makes DNS refuse names is taken back'
+play_fails 'DNS refuses names' --limit web1 -e '{"muster_settings": {"acl": {"tokens": {"dns": "wrong"}}}}'
+await 60 'web1 resolves names again' on web1 getent hosts web.service.consul
 
 step 'programs reach the service by its name'
 for host in "${hosts[@]}"; do
