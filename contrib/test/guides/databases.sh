@@ -29,7 +29,7 @@ is PONG redis redis.service ping
 open_page use/primaries.md
 redis web1.node replicaof "$(address_of server2)" 6380 # nothing listens there
 for host in web1 server2; do
-  block $host json '"expect": "role:master",' | sed 's/"send": "/&AUTH muster CHECK_SECRET\\r\\n/' |
+  block $host json '"expect": "role:master",' |
     on $host tee /etc/muster.d/redis.json >/dev/null
   on $host muster reload
 done
