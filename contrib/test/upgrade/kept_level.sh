@@ -117,9 +117,10 @@ expect_new_feature_off() {
 # contents prints what the servers and a client hold, without the rows that the load changes.
 contents() {
   local path
-  for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/hosts operator/enrolment/invitations; do
+  for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/hosts; do
     request s1 "/v1/$path" | jq -S 'walk(if type == "object" then del(.Remaining) else . end)'
   done
+  request s1 /v1/operator/enrolment/invitations | jq -S 'del(.[].Created)' # 0.4.0 stores that field, but does not show it
   read_json s1 /v1/catalog/service/pool '.[] | [.Node, .ServiceID, .ServiceAddress] | @tsv'
   request c1 /v1/agent/services | jq -S .
   read_json c1 /v1/agent/checks '.[] | [.CheckID, .Status] | @tsv'
