@@ -42,7 +42,7 @@ run_backend
 run_agent
 
 # Without a terminal, top prints the state once.
-prints_state() { "$MUSTER" top -http-addr "$at:8500" -interval 100ms >"$tmp/once.log" && has -E '^api +1 +0 +0$' "$tmp/once.log"; }
+prints_state() { "$MUSTER" top -http-addr "$at:8500" -interval 100ms >"$tmp/once.log" && has -E '^api +1 +0 +0 +1$' "$tmp/once.log"; }
 await 30 'the output without a terminal' prints_state
 has -E '^web1, server in dc1' "$tmp/once.log" || fail 'the output does not name the agent'
 "$MUSTER" top -http-addr "$at:8500" -once -interval 100ms -format json | jq -e '.Services[] | select(.Name == "api") | .Passing == 1' >/dev/null || fail 'JSON'
@@ -55,7 +55,7 @@ shows 'DNS [0-9.]+/s' 'NOERROR [0-9.]+/s' 'NXDOMAIN [0-9.]+/s'
 stop $!
 
 stop "$backend"
-shows '^> api +0 +0 +1 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api port +passing → critical +connection refused at'
+shows '^> api +0 +0 +1 +0 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api port +passing → critical +connection refused at'
 # The manual shows this screen. Numbers, DNS rates and the heaviest caller may differ.
 : "${SHOT:=$tmp/documented}"
 sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$shot" >"$SHOT"
@@ -110,7 +110,7 @@ shows '^  api +1'
 
 # Small and large windows.
 screen resize-window -t top -x 40 -y 10
-shows '^  api +1 +0 +0 +[0-9]+ (s|min) ago$' '^muster top  live$' '^4 services$'
+shows '^  api +1 +0 +0 +1$' '^muster top  live$' '^4 services$'
 lacks ' changes '
 screen resize-window -t top -x 120 -y 30
 shows ' changes '
