@@ -7,11 +7,6 @@
     not ansible_check_mode or (['installed', 'enrolled', 'settings'] is subset(muster_state) and 'old' not in muster_state)
   check_mode: false
   block:
-    - name: Keep the name under which the host has enrolled
-      ansible.builtin.fail:
-        msg: Remove node_name from muster_settings. The host's token works only for the name {{ muster_name }}.
-      when: (muster_settings | default({}, true)).node_name | default(muster_name) != muster_name
-
     - name: Link the host's other files
       ansible.builtin.shell: |
         set -e

@@ -27,7 +27,7 @@ on web1 tee /etc/muster.d/own.json <<<'{"check": {"name": "own", "args": ["true"
 play_fails '/new/own.json' --limit web1 -e '{"muster_settings": {}}'
 on web1 rm /etc/muster.d/own.json
 play_fails 'The host keeps its files: ' --limit web1 -e '{"muster_settings": {"datacenter": "other"}}'
-play_fails 'Remove node_name' --limit web1 -e '{"muster_settings": {"node_name": "other"}}'
+play_fails 'this host has enrolled as' --limit web1 -e '{"muster_settings": {"node_name": "other"}}'
 is "$former" files web1
 
 step '--check names a restart, and makes none'
