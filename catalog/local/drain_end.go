@@ -64,10 +64,34 @@ func (ed Editor) awaitProbes(e *edit, serviceID string) (awaited []*catalog.Chec
 		awaited = append(awaited, st.row)
 	}
 	if len(awaited) > 0 {
-		def := maintenanceCheck(serviceID, awaitsProbes, time.Time{})
-		e.dirty.setCheck(def.ID, &check{def: def, from: fromDrain, ended: &drainEnd{at: time.Now(), by: ed.by}})
+		e.startWait(serviceID, ed.by)
 	}
 	return awaited
+}
+
+// startWait puts an instance into the maintenance that its probes end.
+func (e *edit) startWait(serviceID string, by *command.Author) {
+	def := maintenanceCheck(serviceID, awaitsProbes, time.Time{})
+	e.dirty.setCheck(def.ID, &check{def: def, from: fromDrain, ended: &drainEnd{at: time.Now(), by: by}})
+}
+
+// endPreviousDrains makes the instances wait that an edit restores, if the agent's restart has ended their drain. Their
+// checks resume with results that may be the former program's. The caller holds mu.
+func (s *Store) endPreviousDrains(e *edit) {
+	restored := map[string]bool{}
+	for id, c := range e.dirty.checks {
+		if c != nil && s.states[id] == nil && s.journal.mayResume(c) && c.def.Kind().Probing() {
+			restored[c.def.ServiceID] = true
+		}
+	}
+	delete(restored, "") // the node's own checks
+
+	for id := range restored {
+		drained := s.journal.takeDrain(id) || s.journal.nodeWasDrained
+		if drained && e.check(maintenanceID(id)) == nil {
+			e.startWait(id, nil)
+		}
+	}
 }
 
 // probedChecksOf returns the checks of an instance that this agent probes at an interval, with those of its tags.

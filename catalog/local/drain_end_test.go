@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/sockets"
 	"muster/metrics"
 	"muster/probes"
@@ -138,6 +139,68 @@ func TestTheEndOfADrain(t *testing.T) {
 				d.do(row.steps)
 				if got := d.obstacles(); got != row.want {
 					t.Errorf("after %s: %q is critical, want %q", row.steps, got, row.want)
+				}
+			})
+		})
+	}
+}
+
+// The instance cfg is from a file, and web from the API. Both have a passing probe. plain has none.
+func TestARestartEndsADrainWithTheSameWait(t *testing.T) {
+	for _, row := range []struct{ name, steps, inMaintenance string }{
+		{"no drain", "restart", ""},
+		{"during a drain", "drain web, restart", "web"},
+		{"of an instance from a file", "drain cfg, restart", "cfg"},
+		{"during the wait", "drain web, disable web, restart", "web"},
+		{"after the wait", "drain web, disable web, pass web, restart", ""},
+		{"a probe ends it", "drain web, restart, pass web", ""},
+		{"two restarts", "drain web, restart, restart", "web"},
+		{"no probe", "drain plain, restart", ""},
+		{"a node", "drain node, restart", "cfg web"},
+		{"its drain counts once", "drain node, restart, pass web, restart", "cfg"},
+		{"other maintenance stays", "enable cfg, drain node, restart, pass cfg, pass web, restart", "cfg"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				config := []catalog.ServiceDefinition{svc("cfg", tcp("cfg")), svc("plain", ttl("beat"))}
+				agent := startProcess(t, t.TempDir(), "boot")
+				load(t, agent.Store, config)
+				must(t, agent.Register(svc("web", tcp("web")), false))
+
+				for step := range strings.SplitSeq("pass cfg, pass web, "+row.steps, ", ") {
+					verb, object, _ := strings.Cut(step, " ")
+					id := strings.TrimPrefix(object, "node")
+
+					var err error
+					switch verb {
+					case "drain":
+						_, err = agent.Drain(id, "")
+					case "enable":
+						err = agent.SetMaintenance(id, true, "", 0)
+					case "disable":
+						_, err = agent.endMaintenance(id)
+					case "pass":
+						probe := catalog.LastProbe{Started: time.Now(), Result: catalog.Passing}
+						err = agent.Report(id, health.Result{Status: catalog.Passing, Seen: time.Now(), Probe: probe})
+					case "restart":
+						agent = startProcess(t, agent.killed(t), "boot")
+						load(t, agent.Store, config)
+					}
+					must(t, err)
+
+					agent.Reap(time.Now())
+					time.Sleep(50 * time.Millisecond) // for the journal
+					synctest.Wait()
+				}
+
+				var ids []string
+				for _, c := range agent.Checks() {
+					if c.IsMaintenance() {
+						ids = append(ids, strings.TrimPrefix(c.ID, catalog.ServiceMaintenancePrefix))
+					}
+				}
+				if got := strings.Join(ids, " "); got != row.inMaintenance {
+					t.Errorf("after %s: %q is in maintenance, want %q", row.steps, got, row.inMaintenance)
 				}
 			})
 		})

@@ -29,6 +29,10 @@ type savedState struct {
 type stateJournal struct {
 	journal *restartstate.Journal
 	states  restartstate.Section[savedState]
+	// drains marks the drained instances by their IDs, and the node by the empty ID. The wait after a drain counts too.
+	drains restartstate.Section[bool]
+	// nodeWasDrained is that mark of the previous process.
+	nodeWasDrained bool
 	// configLoaded is set once the previous process's registrations are back. A check registered later is new.
 	configLoaded bool
 	// sourceLoaded is the same for registrations from sources.
@@ -36,17 +40,46 @@ type stateJournal struct {
 }
 
 func newStateJournal(j *restartstate.Journal) stateJournal {
-	return stateJournal{journal: j, states: restartstate.In[savedState](j, "status")}
+	m := stateJournal{
+		journal: j,
+		states:  restartstate.In[savedState](j, "status"),
+		drains:  restartstate.In[bool](j, "drain"),
+	}
+	m.nodeWasDrained = m.takeDrain("")
+	return m
+}
+
+// takeDrain removes the previous process's mark of a drain, and reports whether there was one.
+func (m stateJournal) takeDrain(serviceID string) bool {
+	_, drained := m.drains.Previous(serviceID)
+	if drained {
+		m.drains.Forget(serviceID)
+	}
+	return drained
+}
+
+// markDrain records that a drain begins or ends, if c replaces old. Either may be nil.
+func (m stateJournal) markDrain(old *trackedCheck, c *check) {
+	switch {
+	case c != nil && c.from == fromDrain:
+		m.drains.Keep(c.def.ServiceID, true)
+	case old != nil && old.check.from == fromDrain:
+		m.drains.Forget(old.check.def.ServiceID)
+	}
+}
+
+// mayResume reports whether a check that is registered now can be one of the previous process.
+func (m stateJournal) mayResume(c *check) bool {
+	if c.from == fromSource {
+		return !m.sourceLoaded && c.def.Kind() != catalog.KindContainer // the engine has the current status
+	}
+	return !m.configLoaded
 }
 
 // resume restores the state that the previous process saved for a check. A check whose definition changed meanwhile
 // keeps its status only across a short restart.
 func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trackedCheck {
-	late := m.configLoaded
-	if st.check.from == fromSource {
-		late = m.sourceLoaded || st.check.def.Kind() == catalog.KindContainer // the engine has the current status
-	}
-	if late {
+	if !m.mayResume(st.check) {
 		return st
 	}
 	k, ok := m.states.Previous(st.check.def.ID)

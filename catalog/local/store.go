@@ -243,6 +243,7 @@ func (s *Store) commit(e *edit) {
 	node := s.cfg.Node()
 	now := time.Now()
 	s.mu.Lock()
+	s.endPreviousDrains(e)
 	s.table.apply(e)
 	s.authors.note(e)
 	checks := maps.Clone(e.dirty.checks)
@@ -271,6 +272,7 @@ func (s *Store) commit(e *edit) {
 // publishCheck gives a check the state for its definition, or removes it if c is nil. The caller holds mu.
 func (s *Store) publishCheck(node *catalog.Node, id string, c *check, now time.Time) {
 	old := s.states[id]
+	s.journal.markDrain(old, c)
 	if old != nil {
 		s.markCheck(old.row) // it may leave its service
 	}

@@ -118,6 +118,7 @@ func (w *World) Started(config Host) {
 		w.endanger(h)
 	}
 	h.restartTimers()
+	h.endDrains()
 	if w.promised > 0 {
 		return
 	}

@@ -143,6 +143,16 @@ func (n *node) restartTimers() {
 	}
 }
 
+// endDrains gives an agent that starts the time to probe the instances that may have been drained.
+func (n *node) endDrains() {
+	for _, i := range n.instances {
+		drained := n.maintenance.may(current, true) || i.maintenance.may(current, true)
+		if drained && i.interval() > 0 {
+			i.maintenance.tolerate(i.interval()+2*ChangeTime, true)
+		}
+	}
+}
+
 func (i *instance) interval() time.Duration {
 	if i.last.Definition == nil {
 		return 0
