@@ -136,10 +136,22 @@ func (a *agent) commit() {
 		batch.Commands = append(batch.Commands, &command.Register{Node: node, Instance: i})
 	}
 	batch.Commands = append(batch.Commands, &command.Register{Node: node, Checks: a.checks})
+	a.apply(batch)
+}
+
+// commitAnother registers the instance "web", and writes only that.
+func (a *agent) commitAnother() {
+	web := &catalog.Instance{ID: "web", Name: "web"}
+	a.instances = append(a.instances, web)
+	a.apply(&command.Register{Node: *a.copy.Snapshot().Node(a.name), SkipNodeUpdate: true, Instance: web})
+}
+
+// apply changes all current copies.
+func (a *agent) apply(c command.Command) {
 	a.index++
 	for _, o := range a.agents {
 		if !o.stale {
-			if _, err := o.copy.Apply(a.index, batch); err != nil {
+			if _, err := o.copy.Apply(a.index, c); err != nil {
 				a.t.Fatal(err)
 			}
 		}
@@ -227,6 +239,8 @@ func (a *agent) do(verb, arg string) {
 		}
 	case "commits":
 		a.commit()
+	case "commits-another":
+		a.commitAnother()
 	case "quiet":
 		if a.payload != nil {
 			a.t.Errorf("%s announces %x", a.name, a.payload)
@@ -282,6 +296,8 @@ func TestKeeper(t *testing.T) {
 		"and so is one whose copy is current again":    "bcde stale; a dies; 3s; b answers BCDE; b current; 1ms; b answers ABCDE",
 		"a sender waits for slower copies":             "abcde stale; a fails; 1s; acde current; a commits; 1m; b answers BCDE",
 		"a later commit ends a missed announcement":    "a fails; 1s; b deaf; a passes; 1s; b answers BCDE; a commits; 1s; b answers ABCDE",
+		"but not that of another instance":             "a fails; 1s; b deaf; a commits-another; 1s; b answers BCDE",
+		"unless the whole node has failed":             "a node-fails; 1s; b deaf; a passes; a commits-another; 1s; b answers ABCDE",
 		"a current copy outweighs gossip":              "a dies; 5s; b answers ABCDE",
 		"a stale one does not":                         "bcde stale; a dies; 1s; b answers ABCDE; 2s; b answers BCDE",
 		"unless most members look dead":                "de stale; abc dies; 5s; d answers ABCDE",

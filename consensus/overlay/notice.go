@@ -108,24 +108,37 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 	return index
 }
 
-// supersededIn reports whether a current copy shows that the sender has committed since. The notice was retracted or
-// replaced then, and this agent has missed that. Rows that servers write too prove nothing: the checks of holds, and
-// instances with tag rules, whose checks repeat their tags.
-func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
+// supersededIn returns the IDs of the instances for which a current copy shows a commit of the sender since the notice.
+// Their facts were retracted or replaced then, and this agent has missed that. Any commit supersedes the facts about the
+// whole node, which have the empty ID.
+//
+// A commit says nothing about other instances. When commits are slow, an earlier write arrives while the failure still
+// waits behind it. Rows that servers write too prove nothing either: the checks of holds, and instances with tag rules,
+// whose checks repeat their tags.
+func (n notice) supersededIn(snap *state.Snapshot, node string) map[string]bool {
 	if !health.Reports(snap.NodeCondition(node)) {
-		return false
+		return nil
 	}
+
+	superseded := map[string]bool{}
 	hasRules := map[string]bool{}
 	for _, i := range snap.InstancesOn(node) {
 		if len(i.TagRules) > 0 {
 			hasRules[i.ID] = true
 		} else if i.ModifyIndex > n.index {
-			return true
+			superseded[i.ID] = true
 		}
 	}
-	return slices.ContainsFunc(snap.ChecksOn(node), func(c *catalog.Check) bool {
-		return c.ModifyIndex > n.index && !c.Origin().ByServers() && !hasRules[c.ServiceID]
-	})
+	for _, c := range snap.ChecksOn(node) {
+		if c.ModifyIndex > n.index && !c.Origin().ByServers() && !hasRules[c.ServiceID] {
+			superseded[c.ServiceID] = true
+		}
+	}
+
+	if len(superseded) > 0 {
+		superseded[""] = true
+	}
+	return superseded
 }
 
 // exclusions returns what a node's facts change for some of its instances in a copy of the catalog. It calls has for

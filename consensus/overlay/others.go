@@ -41,15 +41,28 @@ func (n *notices) update(snap *state.Snapshot, stale bool) (changed bool) {
 			continue
 		}
 		r.rows = snap.NodeIndex(name).Changed
-		var list []state.Exclusion
-		if owns(snap, name, r.from.ID) && (stale || !r.supersededIn(snap, name)) {
-			list = exclusions(snap, snap.InstancesOn(name), "Its agent announces by gossip that", r.has)
-		}
+		list := r.exclusionsIn(snap, stale)
 		changed = changed || !slices.Equal(list, r.exclusions)
 		r.exclusions = list
 	}
 	n.snap, n.stale = snap, stale
 	return changed
+}
+
+// exclusionsIn returns what the notice changes in a copy.
+func (r *received) exclusionsIn(snap *state.Snapshot, stale bool) []state.Exclusion {
+	node := r.from.Name
+	if !owns(snap, node, r.from.ID) {
+		return nil
+	}
+
+	var superseded map[string]bool
+	if !stale {
+		superseded = r.supersededIn(snap, node)
+	}
+
+	holds := func(f fact) bool { return !superseded[f.id] && r.has(f) }
+	return exclusions(snap, snap.InstancesOn(node), "Its agent announces by gossip that", holds)
 }
 
 // receive takes the current announcements. It reports whether one that had exclusions has ended.
