@@ -1,6 +1,13 @@
 package stats
 
-import "strconv"
+import (
+	"strconv"
+	"time"
+)
+
+// StaleAge is the [CatalogAge] above which commands call a catalog stale. The web UI has the same limit, and so has DNS
+// by default.
+const StaleAge = 5 * time.Second
 
 // The agent's own registrations.
 const (

@@ -28,18 +28,15 @@ func hostOf(c *cli.Context, agent *client.Client) string {
 	return console.Cell(self.Config.NodeName)
 }
 
-// staleAfter is the age from which a catalog is stale.
-const staleAfter = 5 * time.Second
-
 // warnIfStale says that a list may be outdated. It cannot tell with a token that may not read the agent.
-func warnIfStale(c *cli.Context, agent *client.Client, advice io.Writer) {
+func (s *commandSet) warnIfStale(c *cli.Context, agent *client.Client) {
 	self, err := agent.Self(c.Context)
 	if err != nil {
 		return
 	}
 
-	if age, _ := stats.Values(self.Stats).Duration(stats.CatalogAge); age >= staleAfter {
-		fmt.Fprintf(advice, "Warning: the agent's catalog is %s old, so later changes are missing.\n", age.Round(time.Second))
+	if age, _ := stats.Values(self.Stats).Duration(stats.CatalogAge); age > stats.StaleAge {
+		s.Warnf("the agent's catalog is %s old, so later changes are missing.", age.Round(time.Second))
 	}
 }
 
@@ -72,9 +69,9 @@ func (s *commandSet) checksOfAllHosts(c *cli.Context, agent *client.Client) erro
 	})
 	slices.SortStableFunc(checks, func(a, b api.HealthCheck) int { return worstFirst(a.Status, b.Status) })
 
-	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
-		warnIfStale(c, agent, advice)
+	s.warnIfStale(c, agent)
 
+	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
 		if len(checks) == 0 {
 			fmt.Fprintln(advice, s.NoResults("No checks match on any host."))
 			return
@@ -99,9 +96,9 @@ func (s *commandSet) maintOfAllHosts(c *cli.Context, agent *client.Client) error
 		return catalog.OriginOfCheck(k.CheckID, k.ServiceID) != catalog.FromMaintenance
 	})
 
-	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
-		warnIfStale(c, agent, advice)
+	s.warnIfStale(c, agent)
 
+	return s.ShowWithAdvice(c, checks, func(w, advice io.Writer) {
 		holds, _ := s.availableHolds(c, agent) // it says so if they are unknown
 		printHolds(w, holds)
 

@@ -32,6 +32,7 @@ c1    up     web1     passing
 		{Args: "checks -all -status critical -service api", Responses: answers, Requests: critical + "\n" + self,
 			Stderr: "on any host"},
 		{Args: "checks -all", Responses: stale, Requests: every + "\n" + self, Stderr: "catalog is 1m30s old"},
+		{Args: "checks -all -format json", Responses: stale, Requests: every + "\n" + self, Stderr: "1m30s old", Stdout: "[]\n"},
 		{Args: "maint -all", Responses: answers, Requests: critical + "\n" + self + "\n" + holds, Stdout: `
 Node  Instance  Reason
 c3    (all)     kernel

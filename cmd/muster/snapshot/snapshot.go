@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/archive"
+	"muster/catalog/stats"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -127,9 +128,6 @@ func (s *commandSet) saveCommand() *cli.Command {
 	}
 }
 
-// staleAge is the age of the saved state above which save prints a warning.
-const staleAge = 5 * time.Second
-
 func (s *commandSet) save(c *cli.Context) error {
 	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
@@ -152,7 +150,7 @@ func (s *commandSet) save(c *cli.Context) error {
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "Saved and verified snapshot to index %d\n", m.Index)
-	if age := m.Created.Sub(m.Current); !m.Current.IsZero() && age > staleAge {
+	if age := m.Created.Sub(m.Current); !m.Current.IsZero() && age > stats.StaleAge {
 		fmt.Fprintf(s.Stderr, "Warning: %s has had no contact with a leader for %v: what was written since then is missing\n", terminal.Printable(m.Node), age.Round(time.Second))
 	}
 	if kept != nil {

@@ -128,9 +128,15 @@ func (m *Model) instanceLines(height int) []string {
 	from, to := m.instances.window(len(m.instanceRows), height)
 	var cells [][]string
 	for _, i := range m.instanceRows[from:to] {
-		cells = append(cells, []string{i.level.String(), withRemark(i.id, s.answer.notes[i]), terminal.OneLine(i.node.name), terminal.OneLine(i.endpoint()), m.ago(i.changeTime)})
+		cells = append(cells, []string{
+			i.level.String(), withRemark(i.id, s.answer.notes[i]), terminal.OneLine(i.node.name),
+			terminal.OneLine(i.endpoint()), m.ago(i.changeTime),
+		})
 	}
-	return append([]string{m.titleLine(text, formatCounts(s.count))}, m.list(instanceColumns, cells, m.instances.cursor-from, func(i int) style { return styleOf(m.instanceRows[from+i].concern()) })...)
+
+	styleOfRow := func(i int) style { return styleOf(m.instanceRows[from+i].concern()) }
+	lines := m.list(instanceColumns, cells, m.instances.cursor-from, styleOfRow)
+	return append([]string{m.titleLine(text, formatCounts(s.count))}, lines...)
 }
 
 // eventLines draws the pane of changes, newest first.

@@ -215,7 +215,12 @@ func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
 		}
 	}
 	slices.SortFunc(out, func(a, b *instance) int {
-		return cmp.Or(urgentFirst(a.concern(), b.concern()), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
+		return cmp.Or(
+			urgentFirst(a.concern(), b.concern()),
+			newestFirst(a.changeTime, b.changeTime),
+			strings.Compare(a.node.name, b.node.name),
+			strings.Compare(a.id, b.id),
+		)
 	})
 	return out
 }

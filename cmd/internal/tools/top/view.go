@@ -152,9 +152,8 @@ Any key goes back.`
 }
 
 const (
-	timeLayout   = "15:04:05"
-	servfail     = "SERVFAIL"
-	staleSeconds = 5 // as in DNS and the web UI
+	timeLayout = "15:04:05"
+	servfail   = "SERVFAIL"
 )
 
 // header returns the header's segments, the most important first.
@@ -179,7 +178,7 @@ func (m *Model) connectionStatus() []segment {
 	case m.paused:
 	case m.shown != nil && m.shown.leaderless():
 		out = append(out, segment{"stale", bad})
-	case m.shown != nil && m.shown.Metrics.BehindSeconds > staleSeconds:
+	case m.shown != nil && m.shown.Metrics.BehindSeconds > stats.StaleAge.Seconds():
 		out = append(out, segment{"stale", caution})
 	default:
 		out = append(out, segment{"live", good})
@@ -272,7 +271,7 @@ func (s *Sample) catalog() []segment {
 	if f.BehindEntries > 0 {
 		p.text += fmt.Sprintf(", %.0f entries behind", f.BehindEntries)
 	}
-	if f.BehindEntries > 0 || f.BehindSeconds > staleSeconds {
+	if f.BehindEntries > 0 || f.BehindSeconds > stats.StaleAge.Seconds() {
 		p.style = caution
 	}
 	return []segment{p}
