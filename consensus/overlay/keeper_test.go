@@ -212,6 +212,9 @@ func (a *agent) do(verb, arg string) {
 		a.checks = append(a.checks, &catalog.Check{ID: "disk", Status: catalog.Critical})
 	case "maintenance":
 		a.checks = append(a.checks, &catalog.Check{ID: catalog.NodeMaintenance, Status: catalog.Critical})
+	case "drains":
+		drain := &catalog.Check{ID: catalog.ServiceMaintenancePrefix + "db", ServiceID: "db", Status: catalog.Critical}
+		a.checks = append(a.checks, drain)
 	case "deregisters":
 		a.instances, a.checks = nil, nil
 	case "untags":
@@ -298,6 +301,7 @@ func TestKeeper(t *testing.T) {
 		"a later commit ends a missed announcement":    "a fails; 1s; b deaf; a passes; 1s; b answers BCDE; a commits; 1s; b answers ABCDE",
 		"but not that of another instance":             "a fails; 1s; b deaf; a commits-another; 1s; b answers BCDE",
 		"unless the whole node has failed":             "a node-fails; 1s; b deaf; a passes; a commits-another; 1s; b answers ABCDE",
+		"or it was maintenance":                        "a drains; 1s; b deaf; a passes; a commits-another; 1s; b answers ABCDE",
 		"a current copy outweighs gossip":              "a dies; 5s; b answers ABCDE",
 		"a stale one does not":                         "bcde stale; a dies; 1s; b answers ABCDE; 2s; b answers BCDE",
 		"unless most members look dead":                "de stale; abc dies; 5s; d answers ABCDE",

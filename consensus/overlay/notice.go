@@ -108,37 +108,43 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 	return index
 }
 
-// supersededIn returns the IDs of the instances for which a current copy shows a commit of the sender since the notice.
-// Their facts were retracted or replaced then, and this agent has missed that. Any commit supersedes the facts about the
-// whole node, which have the empty ID.
+// commits holds the IDs of instances that their agent has written. The empty ID stands for the node's own checks.
+type commits map[string]bool
+
+// supersede reports whether a fact from before the commits was retracted or replaced, and this agent has missed that.
 //
 // A commit says nothing about other instances. When commits are slow, an earlier write arrives while the failure still
-// waits behind it. Rows that servers write too prove nothing either: the checks of holds, and instances with tag rules,
-// whose checks repeat their tags.
-func (n notice) supersededIn(snap *state.Snapshot, node string) map[string]bool {
+// waits behind it. But any commit counts for a fact that may end without a row of its own: maintenance, and the failure
+// of the whole node, which also stands for a full announcement.
+func (c commits) supersede(f fact) bool {
+	if f.kind == inMaintenance || f.id == "" {
+		return len(c) > 0
+	}
+	return c[f.id]
+}
+
+// laterCommits returns what a current copy shows that the sender has committed since the notice. Rows that servers write
+// too prove nothing: the checks of holds, and instances with tag rules, whose checks repeat their tags.
+func (n notice) laterCommits(snap *state.Snapshot, node string) commits {
 	if !health.Reports(snap.NodeCondition(node)) {
 		return nil
 	}
 
-	superseded := map[string]bool{}
+	later := commits{}
 	hasRules := map[string]bool{}
 	for _, i := range snap.InstancesOn(node) {
 		if len(i.TagRules) > 0 {
 			hasRules[i.ID] = true
 		} else if i.ModifyIndex > n.index {
-			superseded[i.ID] = true
+			later[i.ID] = true
 		}
 	}
 	for _, c := range snap.ChecksOn(node) {
 		if c.ModifyIndex > n.index && !c.Origin().ByServers() && !hasRules[c.ServiceID] {
-			superseded[c.ServiceID] = true
+			later[c.ServiceID] = true
 		}
 	}
-
-	if len(superseded) > 0 {
-		superseded[""] = true
-	}
-	return superseded
+	return later
 }
 
 // exclusions returns what a node's facts change for some of its instances in a copy of the catalog. It calls has for

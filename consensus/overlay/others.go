@@ -56,12 +56,12 @@ func (r *received) exclusionsIn(snap *state.Snapshot, stale bool) []state.Exclus
 		return nil
 	}
 
-	var superseded map[string]bool
+	var later commits
 	if !stale {
-		superseded = r.supersededIn(snap, node)
+		later = r.laterCommits(snap, node)
 	}
 
-	holds := func(f fact) bool { return !superseded[f.id] && r.has(f) }
+	holds := func(f fact) bool { return !later.supersede(f) && r.has(f) }
 	return exclusions(snap, snap.InstancesOn(node), "Its agent announces by gossip that", holds)
 }
 
