@@ -1,0 +1,126 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog"
+	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/muster/console"
+)
+
+func (s *commandSet) drainCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "drain",
+		Usage: "take the agent's node, or an instance on it, out of DNS before it stops",
+		Description: "Starts maintenance, waits until clients no longer have older answers cached, and then makes\n" +
+			"the agent leave the cluster and stop. With -service it only returns, so that the caller can stop\n" +
+			"the service. Restarting the agent, or maint -disable, ends maintenance. Without flags it asks\n" +
+			"for confirmation on a terminal.",
+		Flags: console.AgentFlags(
+			&cli.StringFlag{Name: "reason", Usage: "`TEXT` that says why", Value: "draining"},
+			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node; the agent does not leave"},
+			console.SwitchFlag("stay", "keep the agent in the cluster"),
+			console.YesFlag(),
+			&cli.DurationFlag{Name: "wait", Usage: "wait for `DURATION` instead of the longest TTL plus a second, and at least 3s"},
+		),
+		Action: s.drain,
+	}
+}
+
+func (s *commandSet) drain(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
+		return err
+	}
+	if c.Duration("wait") < 0 {
+		return console.Usagef(c, "-wait is negative")
+	}
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	service := c.String("service")
+	if !slices.ContainsFunc([]string{"reason", "service", "stay", "wait"}, c.IsSet) {
+		err := s.Confirm(c, "This takes the node of the agent at "+agent.Addr()+" out of all answers. The agent then leaves the cluster and stops.\n"+
+			"To undo it, start the agent again. \"drain -stay\" keeps the agent running, and \"drain -service ID\" drains one instance.")
+		if err != nil {
+			return err
+		}
+	}
+	leaves := service == "" && !c.Bool("stay")
+	undo := false
+	if leaves {
+		before, err := agent.AgentChecks(c.Context, client.Query{})
+		if err != nil {
+			return err
+		}
+		_, was := before[catalog.NodeMaintenance]
+		undo = !was
+	}
+	delay, err := agent.Drain(c.Context, service, c.String("reason"))
+	if err != nil {
+		return err
+	}
+	if c.IsSet("wait") {
+		delay = c.Duration("wait")
+	}
+	what := "The node"
+	if service != "" {
+		what = fmt.Sprintf("Service %q", service)
+	}
+	fmt.Fprintf(s.Stdout, "%s is out of DNS answers, waiting %v for cached answers to expire\n", what, delay)
+	if err := wait.Sleep(c.Context, delay); err != nil {
+		return err
+	}
+	if !leaves {
+		ended, err := drainHasEnded(c.Context, agent, service)
+		if err != nil {
+			s.Warnf("cannot confirm that the drain has lasted: %v", err)
+		}
+		if ended {
+			return errors.New("a restart of the agent, or the end of maintenance, has ended the drain early; drain again")
+		}
+
+		fmt.Fprintf(s.Stdout, "%s is drained\n", what)
+		return nil
+	}
+	err = agent.Leave(c.Context)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusConflict && undo {
+		if err := agent.SetMaintenance(c.Context, "", false, "", 0); err != nil {
+			return fmt.Errorf("%w; the node is still in maintenance: %w", refused, err)
+		}
+		fmt.Fprintln(s.Stdout, "The cluster needs this agent: it does not leave, and the node is back in DNS answers")
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Stdout, "Graceful leave complete")
+	return nil
+}
+
+// drainHasEnded reports whether an instance is registered and out of maintenance. An empty ID means the node.
+func drainHasEnded(ctx context.Context, agent *client.Client, serviceID string) (bool, error) {
+	checks, err := agent.AgentChecks(ctx, client.Query{})
+	if err != nil {
+		return false, err
+	}
+
+	for id, check := range checks {
+		if check.ServiceID == serviceID && catalog.OriginOfCheck(id, serviceID) == catalog.FromMaintenance {
+			return false, nil
+		}
+	}
+	if serviceID == "" {
+		return true, nil
+	}
+
+	instances, err := agent.AgentServices(ctx, client.Query{})
+	_, registered := instances[serviceID]
+	return registered, err
+}
