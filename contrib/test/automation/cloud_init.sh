@@ -52,10 +52,21 @@ is left cloud1_status
 podman start cloud1 >/dev/null
 cloud1_serves
 
-step 'a new host waits for the name of a dead one'
+step 'a new host waits for the name of a dead one, after cloud-init has rebooted it'
 destroy cloud1
 is failed cloud1_status
+cat >>"$tmp/seed/vendor-data" <<'YAML'
+package_upgrade: true
+package_reboot_if_required: true
+bootcmd:
+  - rm -f /etc/apt/sources.list # the host has no route out
+  - cloud-init-per once reboot touch /var/run/reboot-required
+YAML
 create_cloud1
+
+# A reboot ends a container, as if by SIGHUP.
+await_match 180 'cloud-init reboots' 'exited 129' podman inspect -f '{{.State.Status}} {{.State.ExitCode}}' cloud1
+podman start cloud1 >/dev/null
 await_match 180 'enroll waits for the name' '*Trying again*keeps its name*' on cloud1 cat /var/log/cloud-init-output.log
 on server2 muster host revoke cloud1 </dev/null # as the leader does after 30 minutes
 cloud1_serves
