@@ -248,7 +248,7 @@ const tokenTimeout = time.Second
 // does not know the secret, and Unavailable if none answers.
 func (f *Forwarder) Token(ctx context.Context, secret string) (token acl.ExpandedToken, err error) {
 	err = errNoServer
-	for _, addr := range f.balancer.order(f.cfg.Servers()) {
+	for _, addr := range f.order(f.cfg.Servers()) {
 		if token, err = f.tokenAt(acl.WithSecret(ctx, secret), addr); err == nil || err == acl.ErrNotFound {
 			return token, err
 		}

@@ -29,7 +29,7 @@ var shortcutHeaders = []string{tokenHeader, "Authorization", "Accept-Encoding", 
 // clientProxy chooses the server for each request that a client agent forwards.
 type clientProxy struct {
 	f           *Forwarder
-	toRemote    http.Handler // through the preferred server
+	toRemote    http.Handler // through the first server of rank
 	toPreferred http.Handler
 	toFeeding   http.Handler // tries the server of the feed first
 	toAhead     http.Handler // tries the server with the highest shown index first

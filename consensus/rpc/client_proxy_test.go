@@ -186,6 +186,13 @@ func TestOwnServerIsCutOff(t *testing.T) {
 		missWrite(s)
 		s.expect("GET /v1/kv/k?recurse", "leader, with k", 0)
 	})
+	withClient(t, "also once the feed has left it", func(_ *testing.T, s *clientScene) {
+		s.own.lags.Store(true)
+		s.own.ln.cut()
+		time.Sleep(2 * avoidFor)
+		s.expect("GET /v1/status/leader", "leader", 0)
+		s.expect("GET /v1/kv/k?recurse", "leader", 0)
+	})
 	withClient(t, "a frozen leader delays one stale read", func(t *testing.T, s *clientScene) {
 		missWrite(s)
 		t.Cleanup(s.leader.ln.freeze())

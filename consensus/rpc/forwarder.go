@@ -150,7 +150,7 @@ func (f *Forwarder) Peers() []string {
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, 3*time.Second)
 	defer cancel()
-	for _, addr := range f.balancer.order(f.cfg.Servers()) {
+	for _, addr := range f.order(f.cfg.Servers()) {
 		if peers, err := f.peersOf(ctx, addr); err == nil {
 			return peers
 		}

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 )
@@ -94,22 +93,3 @@ func (f *Forwarder) serverAhead(ctx context.Context) string {
 // LacksOwnWrite reports whether a client's copy has failed to catch up with what its programs have written or read,
 // while a server that has it is in reach. [Forwarder.ProxyForClient] sends a stale read to that server.
 func (f *Forwarder) LacksOwnWrite(ctx context.Context) bool { return f.serverAhead(ctx) != "" }
-
-// rank returns servers in the order in which to try them. A client tries the server of its feed last while that server
-// knows no leader or the copy is behind. If the server is cut off from its peers, it would hold each request until its
-// timeout.
-func (f *Forwarder) rank(servers []string) []string {
-	ranked := f.balancer.order(servers)
-	if f.cfg.Member != nil {
-		return ranked
-	}
-
-	i := slices.Index(ranked, f.feeds.localServer())
-	if i < 0 {
-		return ranked
-	}
-	if f.Leader() != "" && !f.local.isBehind() {
-		return ranked
-	}
-	return slices.Concat(ranked[:i], ranked[i+1:], ranked[i:i+1])
-}
