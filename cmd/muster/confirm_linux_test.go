@@ -58,7 +58,7 @@ func TestDestructiveCommandsConfirm(t *testing.T) {
 		{args: "kv delete -recurse a/", does: true},
 	} {
 		t.Run(tc.args+" "+strings.TrimSpace(tc.answer), func(t *testing.T) {
-			agent := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/checks": "200 {}",
+			agent := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/checks": `200 {"_node_maintenance": {}}`,
 				"PUT /v1/agent/drain?reason=draining": `200 {"Wait":"1ms"}`, "PUT /v1/agent/leave": "200 ", "DELETE /v1/kv/?recurse=": "200 true", "DELETE /v1/kv/a/?recurse=": "200 true",
 			})
 			user, program := openTerminal(t)
