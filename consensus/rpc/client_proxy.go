@@ -28,19 +28,19 @@ var shortcutHeaders = []string{tokenHeader, "Authorization", "Accept-Encoding", 
 
 // clientProxy chooses the server for each request that a client agent forwards.
 type clientProxy struct {
-	f           *Forwarder
-	toRemote    http.Handler // through the first server of rank
-	toPreferred http.Handler
-	toFeeding   http.Handler // tries the server of the feed first
-	toAhead     http.Handler // tries the server with the highest shown index first
-	shortcuts   *breaker     // by server address
+	f         *Forwarder
+	toRemote  http.Handler // through the first server of rank
+	toRanked  http.Handler
+	toFeeding http.Handler // tries the server of the feed first
+	toAhead   http.Handler // tries the server with the highest shown index first
+	shortcuts *breaker     // by server address
 }
 
 // ProxyForClient is like Proxy, with two differences. A request for one key or session first tries a shortcut to the
 // leader. And a stale read goes to a server that has what this agent has written or read.
 func (f *Forwarder) ProxyForClient() http.Handler {
 	p := &clientProxy{f: f, toRemote: f.Proxy(), shortcuts: newBreaker()}
-	p.toPreferred = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, answered: p.show}, noServer)
+	p.toRanked = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, answered: p.show}, noServer)
 	p.toFeeding = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: f.feeds.localServer}, noServer)
 	ahead := func() string { return f.shown.get().server }
 	p.toAhead = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: ahead, answered: p.show}, noServer)
@@ -71,7 +71,7 @@ func (p *clientProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // choose returns the server for a request's shortcut, and the handler for a request that takes none.
 func (p *clientProxy) choose(ctx context.Context, stale bool) (server string, otherwise http.Handler) {
 	if !stale {
-		return p.f.Leader(), p.toPreferred
+		return p.f.Leader(), p.toRanked
 	}
 
 	p.f.awaitShown(ctx)

@@ -74,7 +74,7 @@ func (c *failover) order() []string {
 		return servers
 	}
 	if i := slices.Index(servers, c.first()); i > 0 {
-		return slices.Concat(servers[i:i+1], servers[:i], servers[i+1:])
+		return withFirst(servers, i)
 	}
 	return servers
 }

@@ -12,7 +12,12 @@ func (f *Forwarder) order(servers []string) []string {
 	if i <= 0 || !f.feedIsCurrent() || !f.balancer.healthy(ordered[i]) {
 		return ordered
 	}
-	return slices.Concat(ordered[i:i+1], ordered[:i], ordered[i+1:])
+	return withFirst(ordered, i)
+}
+
+// withFirst returns a copy of servers that begins with the one at position i.
+func withFirst(servers []string, i int) []string {
+	return slices.Concat(servers[i:i+1], servers[:i], servers[i+1:])
 }
 
 // rank is order for requests that may need the leader. A client tries the server of its feed last while that is not

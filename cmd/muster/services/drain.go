@@ -47,9 +47,11 @@ func (s *commandSet) drain(c *cli.Context) error {
 	}
 	service := c.String("service")
 	if !slices.ContainsFunc([]string{"reason", "service", "stay", "wait"}, c.IsSet) {
-		err := s.Confirm(c, "This takes the node of the agent at "+agent.Addr()+" out of all answers. The agent then leaves the cluster and stops.\n"+
-			"To undo it, start the agent again. \"drain -stay\" keeps the agent running, and \"drain -service ID\" drains one instance.")
-		if err != nil {
+		effect := "This takes the node of the agent at " + agent.Addr() + " out of all answers. " +
+			"The agent then leaves the cluster and stops.\n" +
+			"To undo it, start the agent again. " +
+			`"drain -stay" keeps the agent running, and "drain -service ID" drains one instance.`
+		if err := s.Confirm(c, effect); err != nil {
 			return err
 		}
 	}
