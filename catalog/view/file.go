@@ -227,10 +227,18 @@ func (s *saver) save(last bool) {
 	v.mu.Lock()
 	revision, answers, current := v.sync.revisions, v.sync.answers, v.sync.current
 	fieldLevel := v.sync.fieldLevel
+	age := v.sync.age()
 	v.mu.Unlock()
+
 	if current.IsZero() {
-		return // no server has confirmed anything, so the saved copy is as good
+		if revision == s.saved {
+			return // no server has sent anything, so the saved copy is as good
+		}
+		// The server may have died between its rows and the status that confirms them. DNS answers from these rows, and
+		// needs them after a restart.
+		current = time.Now().Add(-age)
 	}
+
 	// A failover compares the ages of the copies, also after a crash. So a copy without updates needs its exact time.
 	last = last || time.Since(current) > staleSource
 	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.headerChanged() {

@@ -2,7 +2,9 @@ package view
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -93,6 +95,48 @@ func TestReboot(t *testing.T) {
 		}
 		stop()
 	})
+}
+
+// A server may die between its rows and the status that confirms them. The View answers from these rows, and so it does
+// after a restart.
+func TestUnconfirmedRowsAreSaved(t *testing.T) {
+	sent := filled(t, 6)
+	rebuilt := status{sent: 5, index: 6, ready: true, lineage: catalog.Lineage{9}}
+
+	for _, tc := range []struct {
+		name     string
+		savedAge time.Duration // of an earlier copy; 0: there is none
+		greeting status
+		wantAge  time.Duration
+	}{
+		{name: "the first copy", greeting: status{index: 6, ready: true}, wantAge: time.Second},
+		{name: "the copy of a rebuilt cluster", savedAge: time.Hour, greeting: rebuilt, wantAge: time.Hour + time.Second},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
+				if tc.savedAge > 0 {
+					cfg.File = copyOf(t, filled(t, 5), time.Now().Add(-tc.savedAge))
+				}
+				feed := scripted().frame(kindStatus, tc.greeting.append(nil)).snapshot(6, persistedOf(t, sent))
+
+				v, _ := loaded(t, cfg)
+				v.cfg.Open = func(ctx context.Context, _ uint64, _ bool) (io.ReadCloser, error) {
+					return feedOf{Reader: bytes.NewReader(feed.b), ctx: ctx, silent: true}, nil
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				v.Run(ctx)
+				sameRows(t, v.State(), sent)
+
+				again, _ := loaded(t, cfg)
+				sameRows(t, again.State(), sent)
+				if s := again.Status(); !s.Ready || s.Age != tc.wantAge {
+					t.Errorf("after the restart: %+v, want it ready and %v old", s, tc.wantAge)
+				}
+			})
+		})
+	}
 }
 
 // The test inspects the disk while a View runs, as after a power cut.
