@@ -238,7 +238,7 @@ func (fd *feed) Close() error {
 
 // startRebalancing checks periodically whether the feed should move to another server.
 func (fd *feed) startRebalancing(ctx context.Context, f *Forwarder, dc string) {
-	pause, tryMove := rebalanceInterval, func() bool { return fd.moveToPreferred(f, dc) }
+	pause, tryMove := rebalanceInterval, func() bool { return fd.moveToPreferred(ctx, f, dc) }
 	if fd.viaPeer {
 		pause, tryMove = directRetryInterval, func() bool { return fd.moveToDirect(ctx, f, dc) }
 	}
@@ -257,14 +257,36 @@ func (fd *feed) move() {
 }
 
 // moveToPreferred ends the feed if the agent's preferred server is another one and is healthy.
-func (fd *feed) moveToPreferred(f *Forwarder, dc string) bool {
-	servers, _ := f.feeds.servers(dc)
+//
+// It asks that server first. One that is cut off from its peers still opens feeds. The agent would go back to it every
+// few minutes, and have no leader and no updates until it leaves again.
+func (fd *feed) moveToPreferred(ctx context.Context, f *Forwarder, dc string) bool {
+	servers, remote := f.feeds.servers(dc)
 	preferred := f.balancer.preferred(servers)
 	if preferred == "" || preferred == fd.server || !f.balancer.healthy(preferred) {
 		return false
 	}
+	if !f.knowsLeader(ctx, remote, preferred) {
+		return false
+	}
+
 	fd.move()
 	return true
+}
+
+// knowsLeader reports whether a server of a datacenter answers, and leads or names a leader.
+func (f *Forwarder) knowsLeader(ctx context.Context, dc, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+
+	r, err := f.askIndex(ctx, dc, addr, indexParams(catalog.Default))
+	if err != nil {
+		return false
+	}
+	if r.Effect == effectNotLeader {
+		return r.Leader != ""
+	}
+	return r.Code == ""
 }
 
 // feedSource is a set of servers that may offer a feed.

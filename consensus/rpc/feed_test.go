@@ -47,7 +47,7 @@ func TestFeedFailover(t *testing.T) {
 	}
 	one.Close() // the next Feed counts this server as failed
 	two := open(t, f, "")
-	if two.Server() != order[1] || two.moveToPreferred(f, "") {
+	if two.Server() != order[1] || two.moveToPreferred(t.Context(), f, "") {
 		t.Errorf("fed by %s, next is %s", two.Server(), order[1])
 	}
 	byAddr(order[1]).die()
@@ -65,26 +65,61 @@ func TestFeedFailover(t *testing.T) {
 
 // An agent returns to its preferred server when that is healthy, and does not count the other one as failed.
 func TestFeedReturnsToPreferredServer(t *testing.T) {
-	c := newCluster(t, 2)
-	f := c.agent(nil)
-	order := f.balancer.order(c.Peers())
-	f.balancer.fail(order[0])
-	follower := open(t, f, "")
-	defer follower.Close()
-	if follower.Server() != order[1] || follower.moveToPreferred(f, "") {
-		t.Fatalf("fed by %s, home is %s and failed", follower.Server(), order[0])
-	}
-	clear(f.balancer.failed)
-	if !follower.moveToPreferred(f, "") {
-		t.Fatal("did not go home")
-	}
-	if _, err := io.Copy(io.Discard, follower); err == nil {
-		t.Error("the feed did not end")
-	}
-	preferred := open(t, f, "")
-	defer preferred.Close()
-	if preferred.Server() != order[0] || preferred.moveToPreferred(f, "") || !f.balancer.healthy(order[1]) {
-		t.Errorf("fed by %s; %s is well: %t", preferred.Server(), order[1], f.balancer.healthy(order[1]))
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		order := f.balancer.order(c.Peers())
+		f.balancer.fail(order[0])
+		follower := open(t, f, "")
+		defer follower.Close()
+		if follower.Server() != order[1] || follower.moveToPreferred(t.Context(), f, "") {
+			t.Fatalf("fed by %s, home is %s and failed", follower.Server(), order[0])
+		}
+		clear(f.balancer.failed)
+		if !follower.moveToPreferred(t.Context(), f, "") {
+			t.Fatal("did not go home")
+		}
+		if _, err := io.Copy(io.Discard, follower); err == nil {
+			t.Error("the feed did not end")
+		}
+		preferred := open(t, f, "")
+		defer preferred.Close()
+		if preferred.Server() != order[0] || preferred.moveToPreferred(t.Context(), f, "") || !f.balancer.healthy(order[1]) {
+			t.Errorf("fed by %s; %s is well: %t", preferred.Server(), order[1], f.balancer.healthy(order[1]))
+		}
+	})
+}
+
+func TestFeedReturnsOnlyToAServerWithALeader(t *testing.T) {
+	noQuorum := faults{index: func(context.Context) error { return catalog.Errorf(catalog.Unavailable, "no quorum") }}
+
+	for _, tc := range []struct {
+		name    string
+		prepare func(c *cluster, preferred, other *node)
+		moves   bool
+	}{
+		{name: "it leads", prepare: func(*cluster, *node, *node) {}, moves: true},
+		{name: "it follows", prepare: func(c *cluster, _, other *node) { c.lead(other.addr) }, moves: true},
+		{name: "it knows no leader", prepare: func(c *cluster, _, _ *node) { c.lead("") }},
+		{name: "it leads without a quorum", prepare: func(_ *cluster, preferred, _ *node) { preferred.fault(noQuorum) }},
+		{name: "it is dead", prepare: func(_ *cluster, preferred, _ *node) { preferred.die() }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+				f := c.agent(nil)
+				servers := c.ranked(f)
+				c.lead(servers[0].addr)
+
+				f.balancer.fail(servers[0].addr)
+				follower := open(t, f, "")
+				defer follower.Close()
+				clear(f.balancer.failed)
+
+				tc.prepare(c, servers[0], servers[1])
+				if moves := follower.moveToPreferred(t.Context(), f, ""); moves != tc.moves {
+					t.Errorf("the feed moves: %t, want %t", moves, tc.moves)
+				}
+			})
+		})
 	}
 }
 

@@ -116,22 +116,13 @@ func (f *Forwarder) FollowACL(ctx context.Context, dc string, receive func(ACLMe
 // ACLIndex asks the leader of another datacenter, at addr, for the index of its last change of ACLs. An older release
 // answers 0.
 func (f *Forwarder) ACLIndex(ctx context.Context, dc, addr string) (uint64, error) {
-	ctx, cancel := f.bind(acl.WithSecret(ctx, "")) // the route needs no token
-	defer cancel()
 	params := indexParams(catalog.Default)
 	params.Set(aclParam, "1")
-	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathIndex, params: params})
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("ask %s: %w", addr, responseError(resp))
-	}
-	r, err := decodeReply(resp.Body)
+
+	r, err := f.askIndex(ctx, dc, addr, params)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("ask %s: %w", addr, err)
+		return 0, err
 	case r.Effect != effectFinal || r.Code != "":
 		return 0, fmt.Errorf("ask %s: it does not lead", addr)
 	}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/state"
 )
 
@@ -279,6 +282,27 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 		return position{}, errors.New(r.Text)
 	}
 	return position{r.Lineage, f.neededIndex(r)}, nil
+}
+
+// askIndex asks one server of a datacenter ("" is the local one) for a read index. A follower names its leader instead.
+func (f *Forwarder) askIndex(ctx context.Context, dc, addr string, params url.Values) (reply, error) {
+	ctx, cancel := f.bind(acl.WithSecret(ctx, "")) // the route needs no token
+	defer cancel()
+
+	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathIndex, params: params})
+	if err != nil {
+		return reply{}, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return reply{}, fmt.Errorf("ask %s: %w", addr, responseError(resp))
+	}
+
+	r, err := decodeReply(resp.Body)
+	if err != nil {
+		return reply{}, fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return r, nil
 }
 
 // neededIndex returns the index that the local state must reach for a reply. A client holds no keys, so it needs only
