@@ -41,6 +41,10 @@ const MaxCheckOutput = 4096
 // untilLayout ends the notes of maintenance that expires. The catalog has no other record of that time.
 const untilLayout = " (until " + time.RFC3339 + ")"
 
+// DrainOverNotes are the notes of the maintenance that follows a drain, until the instance's probes end it. Commands of
+// other releases tell it from a drain by this text, so it must not change.
+const DrainOverNotes = "The drain is over, and the instance waits for its checks to pass again."
+
 // MaintenanceNotes returns the notes of an agent's maintenance check. A zero time means that it has no end.
 func MaintenanceNotes(reason string, until time.Time) string {
 	if until.IsZero() {

@@ -16,9 +16,6 @@ import (
 // So the instance stays in maintenance until each of its probed checks has judged the new program. The checks themselves
 // keep their status meanwhile, because a critical one would end sessions.
 
-// awaitsProbes is the reason of that maintenance.
-const awaitsProbes = "The drain is over, and the instance waits for its checks to pass again."
-
 // drainEnd says when a drain was ended, and by whom.
 type drainEnd struct {
 	at time.Time
@@ -71,7 +68,7 @@ func (ed Editor) awaitProbes(e *edit, serviceID string) (awaited []*catalog.Chec
 
 // startWait puts an instance into the maintenance that its probes end.
 func (e *edit) startWait(serviceID string, by *command.Author) {
-	def := maintenanceCheck(serviceID, awaitsProbes, time.Time{})
+	def := maintenanceCheck(serviceID, catalog.DrainOverNotes, time.Time{})
 	e.dirty.setCheck(def.ID, &check{def: def, from: fromDrain, ended: &drainEnd{at: time.Now(), by: by}})
 }
 

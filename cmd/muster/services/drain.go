@@ -106,7 +106,8 @@ func (s *commandSet) drain(c *cli.Context) error {
 	return nil
 }
 
-// drainHasEnded reports whether an instance is registered and out of maintenance. An empty ID means the node.
+// drainHasEnded reports whether an instance is registered, and is out of maintenance or only waits for its probes. An
+// empty ID means the node.
 func drainHasEnded(ctx context.Context, agent *client.Client, serviceID string) (bool, error) {
 	checks, err := agent.AgentChecks(ctx, client.Query{})
 	if err != nil {
@@ -115,7 +116,7 @@ func drainHasEnded(ctx context.Context, agent *client.Client, serviceID string) 
 
 	for id, check := range checks {
 		if check.ServiceID == serviceID && catalog.OriginOfCheck(id, serviceID) == catalog.FromMaintenance {
-			return false, nil
+			return check.Notes == catalog.DrainOverNotes, nil
 		}
 	}
 	if serviceID == "" {

@@ -3,6 +3,7 @@ package services
 import (
 	"testing"
 
+	"muster/catalog"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -44,6 +45,7 @@ func TestADrainThatEndsEarly(t *testing.T) {
 		instances = "GET /v1/agent/services"
 
 		started = `200 {"Wait":"1ms"}`
+		over    = `200 {"_service_maintenance:web": {"ServiceID": "web", "Notes": "` + catalog.DrainOverNotes + `"}}`
 		waiting = " is out of DNS answers, waiting 1ms for cached answers to expire\n"
 		success = `Service "web"` + waiting + "Service \"web\" is drained\n"
 	)
@@ -57,6 +59,11 @@ func TestADrainThatEndsEarly(t *testing.T) {
 		"the instance is back": {
 			Args: "drain -service web", Requests: web + "\n" + checks + "\n" + instances,
 			Responses: map[string]string{web: started, checks: "200 {}", instances: `200 {"web": {}}`},
+			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
+		},
+		"the instance returns with its next probe": {
+			Args: "drain -service web", Requests: web + "\n" + checks,
+			Responses: map[string]string{web: started, checks: over},
 			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
 		},
 		"the instance has deregistered": {
