@@ -20,7 +20,7 @@ require (
 	github.com/hashicorp/go-sockaddr v1.0.7
 	github.com/hashicorp/hcl v1.0.0
 	github.com/hashicorp/memberlist v0.7.0
-	github.com/hashicorp/raft v1.8.0
+	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-wal v0.4.0
 	github.com/hashicorp/serf v0.10.1
 	github.com/lmittmann/tint v1.2.1
@@ -103,3 +103,7 @@ require (
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
+
+// raft 1.7.3 imports the package "compat" of go-metrics. v0.7.0 has dropped that package, and memberlist 0.7.0 requires
+// v0.7.0. An older memberlist is no way out, because it does not limit the size of decompressed messages.
+replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.6.0

@@ -261,12 +261,12 @@ func TestMembersExchangeAddresses(t *testing.T) {
 	}
 }
 
-// skipUnderRace skips a test that changes the addresses of running members. Raft 1.8.0 then reads a follower's ID
+// skipUnderRace skips a test that changes the addresses of running members. Raft 1.7.3 then reads a follower's ID
 // without its lock (updateLastAppended). The ID does not change, so the race is harmless.
 func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("raft 1.8.0 has a harmless race of its own here; the run without race detector has this test")
+		t.Skip("raft 1.7.3 has a harmless race of its own here; the run without race detector has this test")
 	}
 }
 

@@ -13,10 +13,7 @@ import (
 
 // replayCommitted applies the entries after the snapshot that were known to be committed before the restart. Without
 // it, a server that finds no quorum would have no state to serve. Raft delivers these entries again later, and the FSM
-// skips them.
-//
-// Raft's RestoreCommittedLogs is unusable in version 1.8.0: it ignores raft configurations in the restored entries, and
-// hangs if there are more than 8192 entries.
+// skips them. Raft itself applies nothing until a leader says which entries are committed.
 func (r *Replica) replayCommitted(machine *fsm) {
 	start, known, current := time.Now(), r.store.LoadCommitted(), snapshotTime(r.store.Backend().NewestSnapshot().ID)
 	last, err := machine.replay(r.store.Backend().Log, known.Position)

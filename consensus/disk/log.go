@@ -124,7 +124,7 @@ func (c *checkedLog) seal(full types.SegmentInfo) error {
 func (l *Log) Close() error { return errors.Join(l.WAL.Close(), l.meta.Close(), l.highWater.Close()) }
 
 // GetLog implements raft.LogStore. If the log starts right after a snapshot, it returns a stub for the snapshot's last
-// entry, because a follower compares that entry's term with the leader's. Without the stub, raft 1.8.0 would reject
+// entry, because a follower compares that entry's term with the leader's. Without the stub, raft 1.7.3 would reject
 // resent entries forever.
 func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if l.cache.get(index, log) {

@@ -17,16 +17,10 @@ case ${CONSUL:-} in '' | none) ;; *) CONSUL=$(realpath "$CONSUL") ;; esac
 require curl:curl jq:jq
 setup ''
 . contrib/test/lib/hosts.sh
-. contrib/test/lib/packages.sh
 at_exit crash_all
 build ./contrib/bench/kv
 CONSUL=${CONSUL:-$(conda_program consul)}
-if [ -z "${RELEASED:-}" ]; then
-  RELEASED=$tmp/build/released
-  mkdir "$tmp/tree"
-  git archive "${releases[-1]}" | tar -x -C "$tmp/tree"
-  CGO_ENABLED=0 go build -C "$tmp/tree" -trimpath -o "$RELEASED" ./cmd/muster
-fi
+RELEASED=${RELEASED:-$(program_of_release "$last_release")}
 
 # The functions start_... start the program $MUSTER on the hosts that they are given. The servers come first.
 

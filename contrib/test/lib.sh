@@ -153,15 +153,26 @@ build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 
 # The commit of the last release.
 # shellcheck disable=SC2034 # for the scripts that source this file
-last_release=2f50c71c
+last_release=961153da
+
+# build_release COMMIT DIR: unpacks a release from the history into a new directory, and builds DIR/muster.
+# Releases up to 0.5.0 pin raft 1.8.0, which the project must not use. So they get raft and go-metrics as in this tree's go.mod.
+build_release() {
+  mkdir -p "$2"
+  git -C "$repo" archive "$1" | tar -C "$2" -x || return
+
+  go mod edit -require github.com/hashicorp/raft@v1.7.3 \
+    -replace github.com/hashicorp/go-metrics=github.com/hashicorp/go-metrics@v0.6.0 "$2/go.mod" || return
+  CGO_ENABLED=0 go build -C "$2" -mod=mod -trimpath -o muster ./cmd/muster
+}
 
 # program_of_release COMMIT: prints the path of a release's program. It builds that from the history, once for each $BUILD_DIR.
 program_of_release() {
   local programs=${BUILD_DIR:-$tmp/build}/releases tree=$tmp/build/tree-$1
   if [ ! -x "$programs/$1" ]; then
-    mkdir -p "$programs" "$tree"
-    git -C "$repo" archive "$1" | tar -C "$tree" -x || return
-    CGO_ENABLED=0 go build -C "$tree" -trimpath -o "$programs/$1.$$" ./cmd/muster || return
+    mkdir -p "$programs"
+    build_release "$1" "$tree" || return
+    cp "$tree/muster" "$programs/$1.$$"
     mv "$programs/$1.$$" "$programs/$1"
   fi
   echo "$programs/$1"

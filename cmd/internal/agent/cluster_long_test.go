@@ -140,12 +140,12 @@ func TestLongServersMoveToIPv6(t *testing.T) {
 	c.awaitEqualCatalogs()
 }
 
-// skipUnderRace skips tests that change the address of a running raft member. raft 1.8.0 then reads the follower's ID
+// skipUnderRace skips tests that change the address of a running raft member. raft 1.7.3 then reads the follower's ID
 // without its lock (updateLastAppended). That is harmless, because the ID does not change.
 func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if raceEnabled() {
-		t.Skip("raft 1.8.0 has a harmless data race here")
+		t.Skip("raft 1.7.3 has a harmless data race here")
 	}
 }
 

@@ -160,7 +160,7 @@ func (c *testCluster) kill(a *testAgent) {
 }
 
 // restart starts an agent again on its data directory, with new ports. Under the race detector a server keeps its
-// ports, because raft 1.8.0 has a harmless race when a follower's address changes (updateLastAppended).
+// ports, because raft 1.7.3 has a harmless race when a follower's address changes (updateLastAppended).
 func (c *testCluster) restart(a *testAgent) *testAgent {
 	c.t.Helper()
 	delete(c.by, a.name)

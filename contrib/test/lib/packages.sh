@@ -6,7 +6,7 @@ packages=${BUILD_DIR:-$tmp/build}/packages
 old_packages=${BUILD_DIR:-$tmp/build}/old-packages
 
 # The commits of the releases that an upgrade must work from.
-releases=(46c727c dd41eac 8318bdb5 d89b4530 c9809584 2cdca254 2f50c71c)
+releases=(46c727c dd41eac 8318bdb5 d89b4530 c9809584 2cdca254 2f50c71c 961153da)
 
 # build_packages builds the deb and the rpm of $MUSTER into $packages.
 build_packages() {
@@ -27,9 +27,8 @@ build_old_packages() {
       continue
     fi
     tree=$tmp/release-$release
-    mkdir -p "$tree" "$old_packages/$release.new"
-    git archive "$release" | tar -C "$tree" -x
-    CGO_ENABLED=0 go build -C "$tree" -trimpath -o "$tree/muster" ./cmd/muster
+    mkdir -p "$old_packages/$release.new"
+    build_release "$release" "$tree"
     # An upgrade never runs muster-discover, so any Go program can replace it.
     MUSTER_DISCOVER=$tree/muster "$tree/contrib/package/build.sh" "$tree/muster" "$tree/out" >/dev/null
     mv "$tree"/out/*.deb "$old_packages/$release.new"
