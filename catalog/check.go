@@ -171,6 +171,9 @@ type CheckState struct {
 	Strain Strain
 	// LastProbe is known only to the check's own agent.
 	LastProbe LastProbe
+	// Awaited says that a drain is over, and that the instance stays in maintenance until this check has judged it. Only
+	// the check's own agent knows that.
+	Awaited bool
 }
 
 // LastProbe is the latest probe of a check that has given a result. The zero value means none.

@@ -13,8 +13,16 @@ import (
 // by what the former program has answered. If the drain simply ended, DNS would hand out a program that is still
 // starting, or broken, until the next probe.
 //
-// So the instance stays in maintenance until each of its probed checks has judged the new program. The checks themselves
+// So the instance stays in maintenance until its probed checks have judged the new program. The checks themselves
 // keep their status meanwhile, because a critical one would end sessions.
+
+// rareInterval is the longest interval of a health check that the end of a drain always waits for.
+//
+// Suppose an instance has the default check, and a script that runs every ten minutes. The extra probes after a drain
+// become ever rarer, and their failures change no status. If the script were awaited, a good version that starts slowly
+// would stay out long after it works. A broken version would count as "in maintenance" for ten minutes, so no alert
+// would fire. A rare check also tends to be slow, and a rolling restart would meanwhile stop the next instance.
+const rareInterval = 30 * time.Second
 
 // drainEnd says when a drain was ended, and by whom.
 type drainEnd struct {
@@ -51,13 +59,13 @@ func (ed Editor) endMaintenance(serviceID string) (awaited []*catalog.Check, err
 	return awaited, err
 }
 
-// awaitProbes makes an instance wait for its probed checks, and returns them. It leaves other maintenance alone.
+// awaitProbes makes an instance wait for its judges, and returns them. It leaves other maintenance alone.
 func (ed Editor) awaitProbes(e *edit, serviceID string) (awaited []*catalog.Check) {
 	if other := e.check(maintenanceID(serviceID)); other != nil && other.ended == nil {
 		return nil
 	}
 
-	for _, st := range ed.store.probedChecksOf(serviceID) {
+	for _, st := range ed.store.judgesOf(serviceID) {
 		awaited = append(awaited, st.row)
 	}
 	if len(awaited) > 0 {
@@ -91,17 +99,55 @@ func (s *Store) endPreviousDrains(e *edit) {
 	}
 }
 
-// probedChecksOf returns the checks of an instance that this agent probes at an interval, with those of its tags.
-func (s *Store) probedChecksOf(serviceID string) (out []*trackedCheck) {
+// judgesOf returns the checks that must probe an instance after a drain.
+func (s *Store) judgesOf(serviceID string) []*trackedCheck {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	return judgesAmong(s.probedChecksOf(serviceID))
+}
+
+// probedChecksOf returns the checks of an instance that this agent probes at an interval, with those of its tags. The
+// caller holds mu.
+func (s *Store) probedChecksOf(serviceID string) (out []*trackedCheck) {
 	for id := range s.table.owned[serviceID] {
 		if st := s.states[id]; s.probed(st) && st.check.def.Kind().Probing() {
 			out = append(out, st)
 		}
 	}
 	return out
+}
+
+// judgesAmong removes the rare health checks from the probed checks of an instance, if it has a frequent one.
+//
+// The check of a tag is neither rare nor frequent. It says nothing about health, so it cannot stand in for a health
+// check. And if it were skipped, a former primary would return with its role, by a result of the former program.
+func judgesAmong(probed []*trackedCheck) []*trackedCheck {
+	if !slices.ContainsFunc(probed, (*trackedCheck).isFrequentHealthCheck) {
+		return probed
+	}
+	return slices.DeleteFunc(probed, (*trackedCheck).isRareHealthCheck)
+}
+
+func (st *trackedCheck) isFrequentHealthCheck() bool {
+	interval, _ := st.check.def.Times()
+	return !catalog.IsTagCheck(st.row.ID) && interval <= rareInterval
+}
+
+func (st *trackedCheck) isRareHealthCheck() bool {
+	interval, _ := st.check.def.Times()
+	return !catalog.IsTagCheck(st.row.ID) && interval > rareInterval
+}
+
+// isAwaited reports whether the instance of a check still waits for it after a drain. The caller holds mu.
+func (s *Store) isAwaited(st *trackedCheck) bool {
+	maintenance := s.table.checks[maintenanceID(st.row.ServiceID)]
+	if maintenance == nil || maintenance.ended == nil {
+		return false
+	}
+
+	judges := judgesAmong(s.probedChecksOf(st.row.ServiceID))
+	return slices.Contains(judges, st) && !st.judgedSince(maintenance.ended.at)
 }
 
 // drainEndOf returns nil unless an instance waits for its probes.
@@ -115,7 +161,7 @@ func (s *Store) drainEndOf(serviceID string) *drainEnd {
 	return nil
 }
 
-// finishDrain ends the wait of an instance if all its checks have judged it.
+// finishDrain ends the wait of an instance if all its judges have judged it.
 func (s *Store) finishDrain(serviceID string) {
 	if s.drainEndOf(serviceID) == nil { // most results need not wait for writeMu
 		return
@@ -128,7 +174,7 @@ func (s *Store) finishDrain(serviceID string) {
 	if end == nil {
 		return
 	}
-	for _, st := range s.probedChecksOf(serviceID) {
+	for _, st := range s.judgesOf(serviceID) {
 		if !st.judgedSince(end.at) {
 			return
 		}

@@ -1,10 +1,12 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -61,7 +63,7 @@ func newDeployment(t *testing.T) *deployment {
 func (d *deployment) register(port catalog.CheckDefinition) {
 	port.ID = "port"
 	port.TCP = "192.0.2.1:80"
-	port.Interval = time.Minute
+	port.Interval = cmp.Or(port.Interval, time.Minute)
 	must(d.tb, d.Register(nil, svc("web", port), false))
 }
 
@@ -85,6 +87,13 @@ func (d *deployment) do(steps string) {
 			d.register(catalog.CheckDefinition{FailuresBeforeCritical: 3})
 		case "observers":
 			d.register(catalog.CheckDefinition{Observers: 3})
+		case "rare":
+			rare := catalog.CheckDefinition{ID: "rare", ServiceID: "web", Name: "rare", TCP: "192.0.2.1:80"}
+			rare.Interval = 10 * time.Minute
+			rare.Status = catalog.Passing
+			err = d.RegisterCheck(nil, rare)
+		case "often":
+			d.register(catalog.CheckDefinition{Interval: time.Second})
 		case "remove":
 			err = d.DeregisterCheck(nil, id)
 			d.store.Reap(time.Now())
@@ -123,6 +132,8 @@ func TestTheEndOfADrain(t *testing.T) {
 		{"a failure that is only one vote", "observers, drain web, it fails, disable web, 5m", drained + " port"},
 		{"a probe of the former program", "drain web, it is slow, 60s, it fails, disable web, 10s", drained},
 		{"a failure during the drain", "drain web, it fails, 60s, it works, disable web", ""},
+		{"a rare check hides no broken version", "often, rare, 11m, drain web, it fails, disable web, 2s", "port"},
+		{"and delays no slow start", "often, rare, 11m, drain web, it fails, disable web, 33s, it works, 5s", ""},
 		{"ended twice", "drain web, it fails, disable web, disable web", drained},
 		{"drained again", "drain web, it fails, disable web, drain web, it works, 5m", drained},
 		{"maintenance replaces the wait", "drain web, it fails, disable web, enable web, it works, 5m", drained},
@@ -214,4 +225,119 @@ func TestADrainOutlastsTheCacheOfNginx(t *testing.T) {
 			t.Errorf("the wait is %v, and the error %v", wait, err)
 		}
 	})
+}
+
+// recheckLog is a prober that only records the requests for extra probes.
+type recheckLog struct {
+	Prober
+	rechecked []string
+}
+
+func (l *recheckLog) Recheck(checkID string) { l.rechecked = append(l.rechecked, checkID) }
+
+// withChecks returns the instance web. Each word is a check, and also its ID: an interval, "fast" or "ttl". The prefix
+// "tag-" makes it the check of a tag.
+func withChecks(words string) catalog.ServiceDefinition {
+	def := svc("web")
+	for word := range strings.FieldsSeq(words) {
+		kind, ofTag := strings.CutPrefix(word, "tag-")
+
+		check := catalog.CheckDefinition{HTTP: "http://192.0.2.1/"}
+		check.Interval, _ = time.ParseDuration(kind) // a fast check has none
+		if kind == "ttl" {
+			check = ttl("")
+		}
+
+		if ofTag {
+			def.TagRules = append(def.TagRules, catalog.TagRuleDefinition{Tag: word, Check: &check})
+			continue
+		}
+		check.ID = word
+		def.Checks = append(def.Checks, check)
+	}
+	return def
+}
+
+// idsOf returns the sorted IDs of the checks that words of withChecks stand for.
+func idsOf(words string) (ids []string) {
+	for word := range strings.FieldsSeq(words) {
+		if strings.HasPrefix(word, "tag-") {
+			word = catalog.TagCheckID("web", word)
+		}
+		ids = append(ids, word)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// wantJudges requires that web waits for exactly these checks, and lets them pass one by one.
+func wantJudges(t *testing.T, s *Store, checks, judges []string) {
+	t.Helper()
+	for {
+		awaited := slices.DeleteFunc(slices.Clone(checks), func(id string) bool {
+			state, _ := s.CheckState(id)
+			return !state.Awaited
+		})
+		if !slices.Equal(awaited, judges) {
+			t.Errorf("the awaited checks are %q, want %q", awaited, judges)
+		}
+
+		if waits := s.Check(maintenanceID("web")) != nil; waits != (len(judges) > 0) {
+			t.Fatalf("in maintenance: %t, while the probes of %q are missing", waits, judges)
+		}
+		if len(judges) == 0 {
+			return
+		}
+
+		probe := catalog.LastProbe{Started: time.Now(), Result: catalog.Passing}
+		must(t, s.Report(judges[0], health.Result{Status: catalog.Passing, Seen: time.Now(), Probe: probe}))
+		s.finishDrain("web")
+		judges = judges[1:]
+	}
+}
+
+func TestTheJudgesOfADrain(t *testing.T) {
+	for _, row := range []struct{ name, checks, judges string }{
+		{"a rare check beside a fast one is skipped", "fast 10m", "fast"},
+		{"30 s is frequent, and more is rare", "30s 31s", "30s"},
+		{"all frequent checks judge", "fast 10s 1m", "fast 10s"},
+		{"rare checks judge if there is no other", "1m 10m", "1m 10m"},
+		{"a TTL check replaces no probe", "ttl 10m", "10m"},
+		{"nor does the check of a tag", "tag-1s 10m", "tag-1s 10m"},
+		{"the check of a tag is never skipped", "fast 10m tag-5m", "fast tag-5m"},
+	} {
+		checks := idsOf(row.checks)
+		judges := idsOf(row.judges)
+
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newHost(t, 1)
+				must(t, h.store.Register(withChecks(row.checks), false))
+				prober := &recheckLog{Prober: h.runner}
+				h.runner = prober
+
+				_, err := h.Drain(nil, "web", "")
+				must(t, err, h.SetMaintenance(nil, "web", false, "", 0))
+
+				slices.Sort(prober.rechecked)
+				if !slices.Equal(prober.rechecked, judges) {
+					t.Errorf("%q get extra probes, want %q", prober.rechecked, judges)
+				}
+				wantJudges(t, h.store, checks, judges)
+			})
+		})
+
+		t.Run(row.name+", after a restart", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				agent := startProcess(t, t.TempDir(), "boot")
+				must(t, agent.Register(withChecks(row.checks), false))
+				_, err := agent.Drain("web", "")
+				must(t, err)
+				pause(50 * time.Millisecond) // for the journal
+
+				agent = startProcess(t, agent.killed(t), "boot")
+				wantJudges(t, agent.Store, checks, judges)
+			})
+		})
+	}
 }

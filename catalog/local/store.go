@@ -374,6 +374,7 @@ func (s *Store) CheckState(checkID string) (result catalog.CheckState, ok bool) 
 	}
 	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.transitions}
 	result.LastProbe = st.lastProbe
+	result.Awaited = s.isAwaited(st)
 	if st.seen.IsZero() {
 		result.Since, result.OrBefore = st.since, true
 	}
