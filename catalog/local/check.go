@@ -159,6 +159,8 @@ func (s *Store) Report(checkID string, res health.Result) error {
 		s.urgent.Notify()
 	case statusChanged || st.row.Explains(old.row) || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
 		s.routine.Notify()
+	case st.row.Output != old.row.Output && !catalog.IsTagCheck(checkID): // the catalog has no output of a tag's check
+		s.newOutput.Notify()
 	}
 	return nil
 }

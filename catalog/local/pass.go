@@ -28,10 +28,7 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err
 	}
-	outputs := now.Sub(y.flushed) >= y.cfg.Store.cfg.UpdateInterval
-	if outputs {
-		y.flushed = now
-	}
+	outputs := !now.Before(y.outputsDue())
 	d.copyIs = y.doubt.passBegins()
 	d.sendOutputs = outputs
 	if d.copyIs != copyTrusted || outputs && y.outputsDeferred {
@@ -46,6 +43,10 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 			return false, err
 		}
 		refused = cmp.Or(refused, r)
+	}
+
+	if outputs { // after a failed pass they stay due
+		y.flushed = now
 	}
 	return true, refused
 }

@@ -58,6 +58,7 @@ type Store struct {
 	changed   notify.Notifier // any change visible to readers
 	urgent    notify.Notifier // a change that must be synced at once
 	routine   notify.Notifier // any other change that must be synced
+	newOutput notify.Notifier // a change of only an output, which may wait for Config.UpdateInterval
 	requested notify.Notifier // a caller waits for a sync
 
 	// writeMu serializes edits, and is taken before mu. Neither is held while files are written.

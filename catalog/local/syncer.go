@@ -147,6 +147,7 @@ func (y *Syncer) Run(ctx context.Context) {
 	for {
 		wake := triggers{requested: y.cfg.Store.requested.Changed(), urgent: y.cfg.Store.urgent.Changed(), routine: y.cfg.Store.routine.Changed(),
 			drift: y.cfg.Snapshot().NodeIndex(y.cfg.Store.cfg.Node().Name).Changed}
+		wake.newOutput = y.cfg.Store.newOutput.Changed()
 		if y.cfg.ACLs != nil {
 			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
 		}
@@ -156,6 +157,7 @@ func (y *Syncer) Run(ctx context.Context) {
 		}
 		y.reportSyncState(sent, time.Now())
 		pause := y.nextPause(err)
+		wake.outputsDue = y.outputsDue()
 		if len(y.denied.until) == 0 {
 			wake.aclChanged = nil
 		} else {
@@ -220,8 +222,8 @@ func (y *Syncer) nextPause(err error) time.Duration {
 		y.backoff.Reset()
 		interval := scaleInterval(y.cfg.Interval, y.cfg.Agents())
 		pause := interval - interval/10 + rand.N(interval/5+1) // not before compareAllAt
-		if every := y.cfg.Store.cfg.UpdateInterval; y.outputsDeferred {
-			pause = min(pause, max(every-time.Since(y.flushed), coalesceDelay))
+		if y.outputsDeferred {
+			pause = min(pause, max(time.Until(y.outputsDue()), coalesceDelay))
 		}
 		return pause
 	}
@@ -231,6 +233,9 @@ func (y *Syncer) nextPause(err error) time.Duration {
 	y.failures++
 	return y.backoff.Next()
 }
+
+// outputsDue returns the time from which a pass also sends the checks that differ only in their output.
+func (y *Syncer) outputsDue() time.Time { return y.flushed.Add(y.cfg.Store.cfg.UpdateInterval) }
 
 // scaleInterval returns the time between passes for a cluster size.
 func scaleInterval(interval time.Duration, agents int) time.Duration {
@@ -277,6 +282,9 @@ type triggers struct {
 	routine    <-chan struct{} // any other change that must be synced
 	aclChanged <-chan struct{} // denied writes may be allowed now
 	drift      <-chan struct{} // this node's rows changed in the catalog
+
+	newOutput  <-chan struct{} // only the output of a check has changed
+	outputsDue time.Time       // newOutput starts no pass before that
 }
 
 // pacer limits the rate of raft entries. The zero value has no recent writes.
@@ -329,6 +337,9 @@ func waitForPass(ctx context.Context, w triggers, pause time.Duration, p *pacer)
 		case <-w.routine:
 			w.routine = nil
 			by(p.nextRoutine(time.Now()))
+		case <-w.newOutput:
+			w.newOutput = nil
+			by(wait.Later(w.outputsDue, p.nextRoutine(time.Now())))
 		case <-w.drift:
 			w.drift = nil
 			by(time.Now().Add(driftDelay))

@@ -3,8 +3,10 @@ package local
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -152,6 +154,78 @@ func TestOutputsWait(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestANewOutputArrivesWithinTheInterval(t *testing.T) {
+	for _, row := range []struct {
+		name     string
+		interval time.Duration
+		quiet    time.Duration // before each new output
+		failures int           // of the writes that follow it
+	}{
+		{name: "every second", interval: time.Second},
+		{name: "every ten seconds", interval: 10 * time.Second},
+		{name: "after a quiet time", interval: 10 * time.Second, quiet: 17 * time.Second},
+		{name: "the default", interval: 5 * time.Minute, quiet: 7 * time.Second},
+		{name: "a failed write costs no second interval", interval: 10 * time.Second, failures: 1},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inBubble(t, func(c *Config, _ *SyncConfig, _ *fixture) { c.UpdateInterval = row.interval }, func(b *fixture) {
+				must(t, b.store.Register(svc("a", ttl("c")), false))
+				b.report(t, "c", catalog.Passing)
+
+				for _, output := range []string{"one", "two", "three", "four"} {
+					pause(row.quiet)
+					b.failWrites(row.failures)
+					must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Output: output, Seen: time.Now()}))
+
+					pause(row.interval + 2*time.Second)
+					if got := b.state.Snapshot().Check("n1", "c").Output; got != output {
+						t.Fatalf("the catalog has the output %q, want %q", got, output)
+					}
+				}
+			})
+		})
+	}
+}
+
+// failWrites lets the next writes fail.
+func (b *fixture) failWrites(count int) {
+	b.with(func() {
+		b.before = func(command.Command) error {
+			if count == 0 {
+				return nil
+			}
+			count--
+			return errors.New("no leader")
+		}
+	})
+}
+
+func TestTheSameOutputStartsNoPass(t *testing.T) {
+	var passes atomic.Int32
+	countPasses := func(c *Config, sc *SyncConfig, _ *fixture) {
+		c.UpdateInterval = time.Second
+		sc.CheckOwner = func(context.Context) error {
+			passes.Add(1)
+			return nil
+		}
+	}
+
+	inBubble(t, countPasses, func(b *fixture) {
+		must(t, b.store.Register(svc("a", ttl("c")), false))
+		b.report(t, "c", catalog.Passing)
+		pause(5 * time.Second)
+
+		passes.Store(0)
+		for range 30 {
+			b.report(t, "c", catalog.Passing)
+			pause(time.Second)
+		}
+		if n := passes.Load(); n > 0 {
+			t.Errorf("%d passes, while nothing has changed", n)
+		}
+	})
 }
 
 func TestDriftIsRepaired(t *testing.T) {
