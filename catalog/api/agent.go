@@ -206,6 +206,9 @@ type CheckStanding struct {
 	Strain string `json:",omitempty"`
 	// LastProbe is nil from agents up to 0.4.0.
 	LastProbe *LastProbe `json:",omitempty"`
+	// Awaited says that a drain is over, and that the instance stays in maintenance until this check has judged it. Agents
+	// up to 0.5.0 never set it.
+	Awaited bool `json:",omitempty"`
 }
 
 // LastProbe is the latest probe of a check that has given a result. It is empty if there is none.

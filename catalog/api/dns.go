@@ -178,6 +178,8 @@ type ExplainedCheck struct {
 	// Late and LateCause are as in [CheckStanding].
 	Late      bool   `json:",omitempty"`
 	LateCause string `json:",omitempty"`
+	// Awaited is as in [CheckStanding]. It is set only for checks of this agent.
+	Awaited bool `json:",omitempty"`
 	// Uncommitted is set for evidence that this agent's DNS uses, but that its catalog does not have. Output describes it.
 	Uncommitted bool            `json:",omitempty"`
 	Listener    string          `json:",omitempty"` // see [CheckStanding]; only for checks of this agent

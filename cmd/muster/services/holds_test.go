@@ -59,7 +59,8 @@ zone=a   2026-01-02T03:04:05Z  disks
 func TestMaintDisableNamesRemainingHolds(t *testing.T) {
 	const self, checks = "GET /v1/agent/self", "GET /v1/health/node/n1?stale="
 	const node, web, cache = "PUT /v1/agent/maintenance?enable=false", "PUT /v1/agent/service/maintenance/web?enable=false", "PUT /v1/agent/service/maintenance/cache?enable=false"
-	const lookup, disabled = "\n" + self + "\n" + checks, "Node maintenance is now disabled\n"
+	const awaited = "\nGET /v1/agent/checks/standing"
+	const lookup, disabled = awaited + "\n" + self + "\n" + checks, "Node maintenance is now disabled\n"
 	held := map[string]string{node: "200 ", web: "200 ", cache: "200 ", self: `200 {"Config":{"NodeName":"n1"}}`, checks: `200 [
 		{"CheckID":"_service_maintenance:_hold:db","ServiceID":"db","Notes":"disks (hold on tag=v1)"},
 		{"CheckID":"_service_maintenance:_hold:web","ServiceID":"web","Notes":"disks (hold on tag=v1)"},
@@ -69,7 +70,7 @@ func TestMaintDisableNamesRemainingHolds(t *testing.T) {
 			Stderr: "A hold still keeps db, web out: disks (hold on tag=v1)\nTo lift a hold, add its selection"},
 		{Args: "maint -disable -service web", Responses: held, Requests: web + lookup, Stdout: "Maintenance of service \"web\" is now disabled\n", Stderr: "keeps web out"},
 		{Args: "maint -disable -service cache", Responses: held, Requests: cache + lookup, Stdout: "Maintenance of service \"cache\" is now disabled\n"},
-		{Args: "maint -disable", Responses: map[string]string{node: "200 ", self: "500 broken"}, Requests: node + "\n" + self, Stdout: disabled, Stderr: "A hold may still apply"},
+		{Args: "maint -disable", Responses: map[string]string{node: "200 ", self: "500 broken"}, Requests: node + awaited + "\n" + self, Stdout: disabled, Stderr: "A hold may still apply"},
 	} {
 		e.Check(t, program)
 	}

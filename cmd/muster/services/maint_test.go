@@ -31,7 +31,7 @@ Service:
 		{Args: "maint -disable -for 10m", Code: 2, Stderr: "-for needs -enable"},
 		{Args: "maint -enable -for -1s", Code: 2, Stderr: "-for needs -enable"},
 		{Args: "maint -disable -service web/1", Responses: map[string]string{"PUT /v1/agent/service/maintenance/web%2F1?enable=false": "200 ", "GET /v1/agent/self": "403 Permission denied"},
-			Requests: "PUT /v1/agent/service/maintenance/web%2F1?enable=false\nGET /v1/agent/self", Stdout: "Maintenance of service \"web/1\" is now disabled\n"},
+			Requests: "PUT /v1/agent/service/maintenance/web%2F1?enable=false\nGET /v1/agent/checks/standing\nGET /v1/agent/self", Stdout: "Maintenance of service \"web/1\" is now disabled\n"},
 		{Args: "maint -enable -service none", Responses: map[string]string{"PUT /v1/agent/service/maintenance/none?enable=true": "404 no service with id \"none\""},
 			Requests: "PUT /v1/agent/service/maintenance/none?enable=true", Code: 1, Stderr: `no service with id "none"`},
 	} {

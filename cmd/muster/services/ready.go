@@ -143,6 +143,10 @@ func whyFailing(instance string, checks []api.CheckStanding) (why string) {
 			return failureText(k.CheckID, "failing", k.Output)
 		}
 	}
+
+	if awaited := awaitedByInstance(checks)[instance]; len(awaited) > 0 {
+		return waitText(awaited)
+	}
 	return why
 }
 

@@ -62,7 +62,10 @@ func whyText(c *api.ExplainedInstance) string {
 	}
 
 	check := &c.Checks[first]
+	awaited := awaitedChecksOf(c)
 	switch {
+	case c.Verdict == "maintenance" && len(awaited) > 0:
+		return waitText(awaited)
 	case c.Verdict == "maintenance":
 		return cmp.Or(gistOf(check.Notes), c.Why)
 	case c.Why == c.Status:

@@ -255,6 +255,7 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener), Late: health.IsLate(c),
 		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain), LastProbe: &api.LastProbe{},
+		Awaited: s.Awaited,
 	}
 	if p := s.LastProbe; p.Result != "" {
 		out.LastProbe = &api.LastProbe{Started: p.Started, Age: max(0, now.Sub(p.Started)).String(), Result: string(p.Result)}

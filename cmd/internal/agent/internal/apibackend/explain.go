@@ -202,6 +202,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	if !ok || out.Uncommitted {
 		return out
 	}
+	out.Awaited = now.Awaited
 	out.Transitions = convert.Transitions(now.Transitions)
 	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
 	// The local result may differ from the catalog: it may not be committed yet, or most observers may disagree. DNS

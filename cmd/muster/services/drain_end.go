@@ -1,0 +1,80 @@
+package services
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+)
+
+// After a drain, an instance stays in maintenance until its checks have judged the new program. Only its own agent knows
+// which checks are still awaited.
+
+// awaitedTimeout limits the lookup of the awaited checks, because a unit's start may wait for the command.
+const awaitedTimeout = 2 * time.Second
+
+// warnOfAwaitedChecks says which instances still wait after their drain. An empty ID means all instances of the agent.
+func (s *commandSet) warnOfAwaitedChecks(ctx context.Context, agent *client.Client, id string) {
+	ctx, cancel := context.WithTimeout(ctx, awaitedTimeout)
+	defer cancel()
+
+	checks, err := agent.AgentStandings(ctx, "")
+	if err != nil {
+		return // the command has done its work, and this is only advice
+	}
+
+	awaited := awaitedByInstance(checks)
+	for _, instance := range slices.Sorted(maps.Keys(awaited)) {
+		if id == "" || id == instance {
+			fmt.Fprintf(s.Stderr, "%s is still out: %s\n", terminal.Printable(instance), waitText(awaited[instance]))
+		}
+	}
+}
+
+// awaitedByInstance returns the IDs of the awaited checks, by the ID of their instance.
+func awaitedByInstance(checks []api.CheckStanding) map[string][]string {
+	awaited := map[string][]string{}
+	for _, k := range checks {
+		if k.Awaited {
+			awaited[k.ServiceID] = append(awaited[k.ServiceID], k.CheckID)
+		}
+	}
+	return awaited
+}
+
+// awaitedChecksOf returns the IDs of the checks that an instance waits for, with those of its tags.
+func awaitedChecksOf(c *api.ExplainedInstance) (ids []string) {
+	for _, check := range c.Checks {
+		if check.Awaited {
+			ids = append(ids, check.CheckID)
+		}
+	}
+
+	for _, t := range c.TagChecks {
+		if t.Check.Awaited {
+			ids = append(ids, t.Check.CheckID)
+		}
+	}
+	return ids
+}
+
+// waitText returns text such as `after its drain, it waits for check "deep" to pass`.
+func waitText(checkIDs []string) string {
+	var quoted []string
+	for _, id := range checkIDs {
+		quoted = append(quoted, strconv.Quote(id))
+	}
+
+	noun := "check"
+	if len(quoted) > 1 {
+		noun = "checks"
+	}
+	return fmt.Sprintf("after its drain, it waits for %s %s to pass", noun, strings.Join(quoted, ", "))
+}

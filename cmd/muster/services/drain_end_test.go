@@ -1,0 +1,68 @@
+package services
+
+import (
+	"testing"
+
+	"muster/catalog/api"
+	"muster/cmd/muster/console/consoletest"
+)
+
+func TestMaintNamesTheAwaitedChecks(t *testing.T) {
+	const (
+		waiting = `200 [
+			{"CheckID": "deep", "ServiceID": "web", "Awaited": true},
+			{"CheckID": "port", "ServiceID": "web"},
+			{"CheckID": "ping", "ServiceID": "db", "Awaited": true},
+			{"CheckID": "_service_tag:db:primary", "ServiceID": "db", "Awaited": true},
+			{"CheckID": "http", "ServiceID": "cache"}]`
+
+		web = `web is still out: after its drain, it waits for check "deep" to pass` + "\n"
+		db  = `db is still out: after its drain, it waits for checks "ping", "_service_tag:db:primary" to pass` + "\n"
+	)
+
+	for _, row := range []struct{ name, service, checks, want string }{
+		{"an instance that waits", "web", waiting, web},
+		{"an instance that is back", "cache", waiting, ""},
+		{"a node", "", waiting, db + web},
+		{"a failed lookup", "web", "500 broken", ""},
+	} {
+		agent := consoletest.NewAgent(t, map[string]string{
+			"PUT /v1/agent/maintenance?enable=false":                             "200 ",
+			"PUT /v1/agent/service/maintenance/" + row.service + "?enable=false": "200 ",
+
+			"GET /v1/agent/checks/standing": row.checks,
+			"GET /v1/agent/self":            "403 Permission denied",
+		})
+
+		args := []string{"maint", "-disable"}
+		if row.service != "" {
+			args = append(args, "-service", row.service)
+		}
+
+		_, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": agent.Addr}, args...)
+		if code != 0 || stderr != row.want {
+			t.Errorf("%s: exit code %d and %q, want 0 and %q", row.name, code, stderr, row.want)
+		}
+	}
+}
+
+func TestWhyNamesTheAwaitedChecks(t *testing.T) {
+	for _, row := range []struct {
+		name        string
+		health, tag bool // which check is awaited
+		want        string
+	}{
+		{name: "a health check", health: true, want: `after its drain, it waits for check "deep" to pass`},
+		{name: "the check of a tag", tag: true, want: `after its drain, it waits for check "role" to pass`},
+		{name: "an instance of another agent", want: "the notes"},
+	} {
+		instance := api.ExplainedInstance{
+			Verdict:   "maintenance",
+			Checks:    []api.ExplainedCheck{{Against: true, Notes: "the notes"}, {CheckID: "deep", Awaited: row.health}},
+			TagChecks: []api.ExplainedTagCheck{{Check: api.ExplainedCheck{CheckID: "role", Awaited: row.tag}}},
+		}
+		if got := whyText(&instance); got != row.want {
+			t.Errorf("%s: the reason is %q, want %q", row.name, got, row.want)
+		}
+	}
+}
