@@ -15,8 +15,11 @@ import (
 const (
 	// pingInterval is the time between two pings to a member that does not answer.
 	pingInterval = 100 * time.Millisecond
-	// witnessTime is how long a witness tries to reach a member.
+	// witnessTime is the running time for which a witness tries to reach a member.
 	witnessTime = 400 * time.Millisecond
+	// witnessLimit ends the attempt by the clock. Its last part is the witnessReadTime.
+	witnessLimit    = time.Second
+	witnessReadTime = 50 * time.Millisecond
 	// maxPingStreams limits the TCP connections that pings have open or pending. A dead host holds one for seconds.
 	maxPingStreams = 256
 	// maxWitnessing limits the members that this agent tries to reach for others at the same time.
@@ -236,16 +239,32 @@ func (g *pinger) serve(q pingRequest) {
 			m.Addr, m.Port = q.Target.Addr(), q.Target.Port()
 		}
 		g.limited(g.witnessing, func() {
-			ctx, cancel := context.WithCancel(g.ctx)
-			defer cancel()
-			stop := g.cfg.OwnDelay.AfterFunc(witnessTime, cancel)
-			defer stop()
-
-			if reached := g.reach(ctx, m); g.ctx.Err() == nil {
+			if reached := g.reachAsWitness(m); g.ctx.Err() == nil {
 				reply(reached)
 			}
 		})
 	}
+}
+
+// reachAsWitness is like reach, and gives up in time for the leader.
+//
+// It counts running time, so that its own delay does not make a live member look dead. But the leader waits only 1.6 s
+// for a report, and then starts again. A witness that runs a fifth of the time would need 2 s, and would be too late in
+// every examination. If it is the only one, a dead host would stay in DNS for ever. So the clock sets a limit too.
+//
+// That limit may pass while the witness is stopped, and the member's answer waits in its socket. So the last part of the
+// limit has a timer of its own, which starts only when the witness runs again.
+func (g *pinger) reachAsWitness(m Member) bool {
+	ctx, giveUp := context.WithCancel(g.ctx)
+	defer giveUp()
+
+	stop := g.cfg.OwnDelay.AfterFunc(witnessTime, giveUp)
+	defer stop()
+
+	limit := time.AfterFunc(witnessLimit-witnessReadTime, func() { time.AfterFunc(witnessReadTime, giveUp) })
+	defer limit.Stop()
+
+	return g.reach(ctx, m)
 }
 
 // limited runs f in the background, unless the semaphore is full.

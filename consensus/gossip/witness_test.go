@@ -3,9 +3,13 @@ package gossip
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/memnet"
+	"muster/catalog/pkg/owndelay/delaytest"
 )
 
 // startOlder starts an agent that presents itself like one of level 3.
@@ -50,6 +54,45 @@ func TestReach(t *testing.T) {
 				}
 				if reached := pools[0].Reach(ctx, name); reached == tc.dead {
 					t.Errorf("reached %v", reached)
+				}
+			})
+		})
+	}
+}
+
+// The witness gets no running time at all. It must still report after a second, before the leader starts again.
+func TestAStarvedWitnessReportsInTime(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		silence time.Duration // of the member, from the request on
+		reached bool
+	}{
+		{name: "a live member", reached: true},
+		{name: "a member whose answer comes after the usual time", silence: 2 * witnessTime, reached: true},
+		{name: "a dead member", silence: time.Hour},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				witness := delaytest.Start(t)
+				configs := three(network)
+				configs[1].OwnDelay = witness.Meter
+				pools := form(t, configs...)
+
+				witness.Stop()
+				time.Sleep(time.Second)
+
+				member := pools[2].Addr().Addr()
+				answersFrom := time.Now().Add(row.silence)
+				network.network.SetFaults(memnet.Faults{Blocks: func(_ string, from, _ netip.AddrPort) bool {
+					return from.Addr() == member && time.Now().Before(answersFrom)
+				}})
+
+				ctx, cancel := context.WithTimeout(t.Context(), 1100*time.Millisecond)
+				defer cancel()
+
+				reached, reported := pools[0].AskWitness(ctx, "c1", "c2", false)
+				if !reported || reached != row.reached {
+					t.Errorf("reported %t and reached %t, want a report with %t", reported, reached, row.reached)
 				}
 			})
 		})
