@@ -58,6 +58,8 @@ type Observer struct {
 	cfg    Config
 	saved  savedState
 	urgent chan struct{} // capacity 1; signals a result that must be sent at once
+	// newOutput has capacity 1. It signals a result that differs only in its output, and so waits for UpdateInterval.
+	newOutput chan struct{}
 
 	mu         sync.Mutex
 	results    map[string]result    // by target ID
@@ -104,6 +106,7 @@ func New(cfg Config) *Observer {
 	return &Observer{
 		cfg: cfg, saved: newSavedState(cfg.Journal), urgent: make(chan struct{}, 1), results: map[string]result{}, statusLogs: map[string]statusLog{},
 		targets: map[string]target{}, sent: map[string]sentResult{}, critical: map[string]time.Time{},
+		newOutput: make(chan struct{}, 1),
 	}
 }
 
@@ -132,6 +135,8 @@ func (o *Observer) record(id string, v result, seen time.Time) {
 	o.mu.Unlock()
 	if !known || old.status != v.status || o.cfg.UpdateInterval == 0 && old != v {
 		notify.Signal(o.urgent)
+	} else if old != v {
+		notify.Signal(o.newOutput)
 	}
 }
 
@@ -172,9 +177,11 @@ func (o *Observer) Run(ctx context.Context) {
 func (o *Observer) waitForWork(ctx context.Context, delay time.Duration, wakeable bool) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	var urgent, assigned, aclChanged <-chan struct{}
+	var urgent, assigned, aclChanged, newOutput <-chan struct{}
+	var outputsDue <-chan time.Time
 	if wakeable { // during a backoff, events must not cause more attempts
 		urgent, assigned = o.urgent, o.assignmentChanged
+		newOutput = o.newOutput
 		if len(o.targets) > 0 {
 			aclChanged = o.aclChanged
 		}
@@ -192,6 +199,11 @@ func (o *Observer) waitForWork(ctx context.Context, delay time.Duration, wakeabl
 		case <-aclChanged:
 			assigned, aclChanged = nil, nil
 			timer.Reset(o.reassignDelay)
+		case <-newOutput:
+			newOutput = nil
+			outputsDue = time.After(max(batchDelay, time.Until(o.flushed.Add(o.cfg.UpdateInterval))))
+		case <-outputsDue:
+			return
 		case <-timer.C:
 			return
 		}

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,8 @@ type testCluster struct {
 	probers map[string]*prober
 	stop    map[string]func()
 	journal *restartstate.Journal // for observers that start later
+
+	updateInterval time.Duration // for those too; zero means five minutes
 }
 
 func inBubble(t *testing.T, names []string, f func(*testCluster)) {
@@ -107,8 +110,9 @@ func inBubble(t *testing.T, names []string, f func(*testCluster)) {
 func (b *testCluster) start(name string) {
 	p := &prober{}
 	o := New(Config{
-		Node: name, Prober: p, Applier: b.fakeRaft, State: b.state, UpdateInterval: 5 * time.Minute, Journal: b.journal,
-		Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).Observers,
+		Node: name, Prober: p, Applier: b.fakeRaft, State: b.state, Journal: b.journal,
+		UpdateInterval: cmp.Or(b.updateInterval, 5*time.Minute),
+		Logger:         slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).Observers,
 	})
 	ctx, cancel := context.WithCancel(b.t.Context())
 	done := make(chan struct{})
@@ -406,4 +410,41 @@ func TestAbstains(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	})
+}
+
+func TestANewOutputArrivesWithinTheInterval(t *testing.T) {
+	for _, row := range []struct {
+		name        string
+		interval    time.Duration
+		syncBetween bool
+	}{
+		{name: "every second", interval: time.Second},
+		{name: "every ten seconds", interval: 10 * time.Second},
+		{name: "an earlier sync does not forget it", interval: 10 * time.Second, syncBetween: true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inBubble(t, nil, func(b *testCluster) {
+				b.updateInterval = row.interval
+				b.do(t, agentRow("a1", catalog.Passing))
+				b.do(t, externalRow("ext", catalog.CheckDefinition{}))
+				b.start("a1")
+				b.wait()
+				b.report("a1", "ext", catalog.Passing)
+				b.advance(3 * time.Second)
+
+				for _, output := range []string{"one", "two", "three"} {
+					b.by["a1"].record(b.probers["a1"].watched()[0], result{catalog.Passing, output}, time.Now())
+					b.wait()
+					if row.syncBetween {
+						b.do(t, externalRow("other-"+output, catalog.CheckDefinition{}))
+					}
+
+					b.advance(row.interval + time.Second)
+					if got := b.state.Snapshot().Observation("ext", "up", "a1").Output; got != output {
+						t.Fatalf("the catalog has the output %q, want %q", got, output)
+					}
+				}
+			})
+		})
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/state"
 )
 
@@ -97,6 +98,8 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 		if probed && o.due(snap, &t, v, outputs, now) {
 			o.sent[id] = sentResult{v, now}
 			observations = append(observations, o.observation(&t, v))
+		} else if probed && !outputs && o.lacksOutput(snap, &t, v) {
+			notify.Signal(o.newOutput) // the wait before this sync may have taken the signal
 		}
 		if probed && v.status != "" && v.status != row.Status {
 			disagreements++
@@ -148,6 +151,12 @@ func (o *Observer) due(snap *state.Snapshot, t *target, v result, outputs bool, 
 		return false
 	}
 	return has == nil || has.Status != v.status || outputs
+}
+
+// lacksOutput reports whether the catalog has another output than a result that has not been sent.
+func (o *Observer) lacksOutput(snap *state.Snapshot, t *target, v result) bool {
+	has := snap.Observation(t.check.Node, t.check.ID, o.cfg.Node)
+	return has != nil && has.Output != v.output && o.sent[t.id].result != v
 }
 
 // cleanupCommands returns observations for checks that are not assigned to this agent. It retracts from former
