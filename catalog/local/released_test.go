@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,32 @@ func TestReleasedRecordsKeepTheirBytes(t *testing.T) {
 
 			if got, err := encodeRecord(r); !bytes.Equal(got, released) {
 				t.Errorf("the file is written as %q (%v), want %q", got, err, released)
+			}
+		})
+	}
+}
+
+// Release 0.5.0 wrote these journals during a drain. Its agent had the instances "drained" and "other".
+func TestAReleasedJournalKeepsItsDrains(t *testing.T) {
+	for _, row := range []struct{ journal, waiting string }{
+		{"drained-instance", "drained"},
+		{"drained-node", "drained other"},
+	} {
+		t.Run(row.journal, func(t *testing.T) {
+			dir := t.TempDir()
+			must(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", row.journal))))
+
+			agent := startProcess(t, dir, "boot1")
+			load(t, agent.Store, []catalog.ServiceDefinition{svc("drained", tcp("drained")), svc("other", tcp("other"))})
+
+			var waiting []string
+			for _, i := range agent.Instances() {
+				if agent.drainEndOf(i.ID) != nil {
+					waiting = append(waiting, i.ID)
+				}
+			}
+			if got := strings.Join(waiting, " "); got != row.waiting {
+				t.Errorf("%q wait for their probes, want %q", got, row.waiting)
 			}
 		})
 	}
