@@ -15,14 +15,15 @@ type Check struct {
 	Name        string // free text
 	Status      Status
 	Condition   Condition `json:",omitempty" level:"5"`
-	Notes       string    `json:",omitempty"` // free text
-	Output      string    `json:",omitempty"` // output of the last probe, at most MaxCheckOutput bytes
-	ServiceID   string    `json:",omitempty"` // empty for a check of the node itself
-	ServiceName string    `json:",omitempty"` // copied from the instance
-	ServiceTags []string  `json:",omitempty"` // copied from the instance
-	Type        string    `json:",omitempty"` // kind of probe, one of [Kinds] or ""
-	Interval    string    `json:",omitempty"` // a Go duration, for display
-	Timeout     string    `json:",omitempty"` // a Go duration, for display
+	LateCause   LateCause `json:",omitempty" level:"9"` // refines the condition of a late check, and moves no index either
+	Notes       string    `json:",omitempty"`           // free text
+	Output      string    `json:",omitempty"`           // output of the last probe, at most MaxCheckOutput bytes
+	ServiceID   string    `json:",omitempty"`           // empty for a check of the node itself
+	ServiceName string    `json:",omitempty"`           // copied from the instance
+	ServiceTags []string  `json:",omitempty"`           // copied from the instance
+	Type        string    `json:",omitempty"`           // kind of probe, one of [Kinds] or ""
+	Interval    string    `json:",omitempty"`           // a Go duration, for display
+	Timeout     string    `json:",omitempty"`           // a Go duration, for display
 	// Definition tells remote observers how to probe; see [CheckDefinition.Probe]. It is nil for a check that only its
 	// owner probes. It must not be modified.
 	Definition   *CheckDefinition `json:",omitempty"`
@@ -42,7 +43,7 @@ const MaxCheckOutput = 4096
 const untilLayout = " (until " + time.RFC3339 + ")"
 
 // DrainOverNotes are the notes of the maintenance that follows a drain, until the instance's probes end it. Commands of
-// other releases tell it from a drain by this text, so it must not change.
+// 0.5.0 tell it from a drain by this text, so it must not change.
 const DrainOverNotes = "The drain is over, and the instance waits for its checks to pass again."
 
 // MaintenanceNotes returns the notes of an agent's maintenance check. A zero time means that it has no end.
@@ -70,12 +71,12 @@ func MaintenanceEnd(now time.Time, lasts time.Duration) time.Time {
 	return now.Add(lasts + time.Second - 1).UTC().Truncate(time.Second)
 }
 
-// SameAs reports whether two checks are equal apart from their indexes and condition.
+// SameAs reports whether two checks are equal apart from their indexes, and their condition with its cause.
 func (c *Check) SameAs(o *Check) bool {
 	return c.Output == o.Output && c.SameButOutput(o)
 }
 
-// SameButOutput reports whether two checks are equal apart from their indexes, condition and output.
+// SameButOutput is like SameAs, but ignores the output too.
 func (c *Check) SameButOutput(o *Check) bool {
 	return c.Node == o.Node && c.ID == o.ID && c.Name == o.Name && c.Status == o.Status && c.Notes == o.Notes &&
 		c.ServiceID == o.ServiceID && c.ServiceName == o.ServiceName && slices.Equal(c.ServiceTags, o.ServiceTags) &&

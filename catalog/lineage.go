@@ -74,7 +74,11 @@ import (
 //   - forgotten deletions of keys leave a floor for each folder; no floor falls after a restore
 //   - an invitation that is no longer open makes room for a new one
 //   - the index at which a server was revoked
-const Level = 8
+//
+// Level 9 adds:
+//   - the cause of a late check. A slow instance yields to a flaky one, and the zone serial follows that
+//   - the condition of the maintenance that follows a drain
+const Level = 9
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
 func RequireKnownLevel(level int) error {
@@ -158,6 +162,9 @@ const LevelFounding = 8
 
 // LevelLate is the level that adds the condition of a check whose probe is overdue.
 const LevelLate = 8
+
+// LevelCauses is the level that adds the cause of a late check, and the condition for the end of a drain.
+const LevelCauses = 9
 
 // LevelFloors is the level from which a forgotten deletion moves only the indexes of its own folder.
 const LevelFloors = 8

@@ -8,7 +8,7 @@ import (
 )
 
 func TestUsualDurationFollowsMostProbes(t *testing.T) {
-	var l lateness
+	var l slowness
 	for _, step := range []struct {
 		name       string
 		probes     int

@@ -47,10 +47,13 @@ type check struct {
 	succeeded    bool              // at least one probe has succeeded
 	reported     catalog.Status    // the last status that Report accepted; empty before the first
 	reportedAs   catalog.Condition // the condition of that report
+	reportedLate catalog.LateCause // and its cause
 	reportFailed bool              // the last report failed, and the error was logged
 	output       string            // of the last probe, with its notes
 	lastProbe    catalog.LastProbe // zero before the first result
-	lateness     lateness          // fast checks only
+	refused      bool              // the last probe has found the port closed
+	slowness     slowness          // fast checks only
+	flakiness    flakiness         // only if the thresholds weigh failures
 	rateLimited  bool              // the last probe was; fast checks only
 	socket       targetSocket      // checks of tags only
 	ttl          ttlState          // TTL checks only
@@ -120,16 +123,17 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 	}
 	c.state, counted = c.state.next(res.Result, seen, by, c.thresholds)
 	c.lastProbe = catalog.LastProbe{Started: res.start, Result: res.Status}
+	c.refused = res.Refused
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	if catalog.IsTagCheck(c.def.ID) {
 		c.socket = c.socket.after(c.listener)
 	}
 	if c.thresholds.fast {
-		c.lateness.probed(res, c.state.status, seen)
+		c.slowness.probed(res, c.state.status, seen)
 		c.rateLimited = res.RateLimited
 	}
-	if c.thresholds.weighsErrors() {
-		c.noteErrors(res, by)
+	if c.thresholds.weighsFailures() {
+		c.score(res)
 	}
 	c.save()
 
@@ -173,38 +177,72 @@ func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time)
 
 // report passes the status to Config.Report and logs status changes. The caller holds mu.
 func (c *check) report(reply catalog.Status, output string, seen time.Time) error {
-	s := c.state.status
-	output = truncate(output, outputLimit(&c.def))
-	res := health.Result{Status: s, Output: output, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
+	res := health.Result{Status: c.state.status, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
 	res.Probe = c.lastProbe
-	if c.state.unconfirmed() {
+	res.LateCause = c.lateCause()
+
+	switch {
+	case c.state.unconfirmed():
 		res.Condition = health.Unconfirmed
-	}
-	if c.lateness.late || c.state.relapsing() {
+	case res.LateCause != "":
 		res.Condition = health.Late
 	}
+	if res.LateCause == catalog.Flaky {
+		output = health.FlakyOutput(c.flakiness.lastFailure)
+	}
+	res.Output = truncate(output, outputLimit(&c.def))
+
 	if err := c.runner.cfg.Report(c.def.ID, res); err != nil {
 		return err
 	}
-	switch {
-	case s == c.reported && res.Condition == c.reportedAs:
-	case c.state.unconfirmed():
-		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
-	case c.state.relapsing():
-		c.log.Info("check is late: it fails some of its probes", "output", truncate(c.state.errors.last, loggedOutput))
-	case res.Condition == health.Late && (s == c.reported || c.reported == ""):
-		c.log.Warn("check is late: its probe takes much longer than usual", "usual", c.lateness.usual().Round(time.Millisecond))
-	case s == c.reported && c.reportedAs == health.Late:
-		c.log.Info("check is no longer late")
-	case s == catalog.Passing:
-		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
-	case catalog.IsTagCheck(c.def.ID): // the normal state of a replica
-		c.log.Info("check of a tag does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
-	default:
-		c.log.Warn("check does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
-	}
-	c.reported, c.reportedAs = s, res.Condition
+
+	c.logChange(res)
+	c.reported = res.Status
+	c.reportedAs = res.Condition
+	c.reportedLate = res.LateCause
 	return nil
+}
+
+// lateCause returns the worst that holds for a check which passes or warns, or "". The caller holds mu.
+func (c *check) lateCause() catalog.LateCause {
+	switch {
+	case !c.state.status.Healthy():
+		return ""
+	case c.slowness.slow:
+		return catalog.Slow
+	case c.flakiness.flaky:
+		return catalog.Flaky
+	}
+	return ""
+}
+
+// logChange logs how a result differs from the last report. The caller holds mu.
+func (c *check) logChange(res health.Result) {
+	s := res.Status
+	if s == c.reported && res.Condition == c.reportedAs && res.LateCause == c.reportedLate {
+		return
+	}
+
+	previous := cmp.Or(c.reported, "none")
+	output := truncate(res.Output, loggedOutput)
+	switch {
+	case c.state.unconfirmed() && c.refused:
+		c.log.Info("check fails, which may be a restart", "output", output)
+	case c.state.unconfirmed():
+		c.log.Info("check fails, and its sessions end if that lasts", "output", output)
+	case res.LateCause == catalog.Flaky:
+		c.log.Info("check is flaky: it fails some of its probes", "output", truncate(c.flakiness.lastFailure, loggedOutput))
+	case res.LateCause == catalog.Slow:
+		c.log.Warn("check is slow: its probe takes much longer than usual", "usual", c.slowness.usual().Round(time.Millisecond))
+	case s == c.reported && c.reportedAs == health.Late:
+		c.log.Info("check is no longer slow or flaky")
+	case s == catalog.Passing:
+		c.log.Info("check passes", "previous", previous)
+	case catalog.IsTagCheck(c.def.ID): // the normal state of a replica
+		c.log.Info("check of a tag does not pass", "status", s, "previous", previous, "output", output)
+	default:
+		c.log.Warn("check does not pass", "status", s, "previous", previous, "output", output)
+	}
 }
 
 func (c *check) recordMetrics(res Result, took time.Duration) {

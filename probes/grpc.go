@@ -2,7 +2,6 @@ package probes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -22,24 +21,31 @@ import (
 func openGRPC(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	address, service, _ := strings.Cut(def.GRPC, "/")
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
-		var ownErr atomic.Pointer[error]
-		conn, err := newGRPC(ctx, def, policy, address, &ownErr)
+		var dialErr atomic.Pointer[error]
+		conn, err := newGRPC(ctx, def, policy, address, &dialErr)
 		if err != nil {
 			return errorResult(ctx, "gRPC "+def.GRPC, err)
 		}
 		defer conn.Close()
+
 		res := probeGRPC(ctx, conn, def, service)
-		if err := ownErr.Load(); err != nil && res.Status == catalog.Critical {
-			return errorResult(ctx, "gRPC "+def.GRPC, *err)
+		failed := dialErr.Load()
+		if failed == nil || res.Status != catalog.Critical {
+			return res
 		}
+
+		if ofDial := errorResult(ctx, "gRPC "+def.GRPC, *failed); ofDial.Status == "" {
+			return ofDial // the error says nothing about the target
+		}
+		res.Refused = isRefusal(*failed)
 		return res
 	}, func() {}
 }
 
 // newGRPC returns a client for one probe. It ignores proxy variables and service configs. gRPC flattens dial errors to
-// text, so one that says nothing about the target is also stored in ownErr.
+// text, so they are also stored in dialErr.
 func newGRPC(
-	ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, ownErr *atomic.Pointer[error],
+	ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, dialErr *atomic.Pointer[error],
 ) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
@@ -53,8 +59,8 @@ func newGRPC(
 		grpc.WithTransportCredentials(creds),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
 			conn, err := dial(ctx, def, policy, address, false)
-			if _, denied := errors.AsType[*deniedError](err); denied || isShortage(err) {
-				ownErr.Store(&err)
+			if err != nil {
+				dialErr.Store(&err)
 			}
 			return conn, err
 		}),

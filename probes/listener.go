@@ -272,7 +272,7 @@ func (w *listenerWatch) probed(result catalog.Status) {
 		return
 	}
 	if !w.visible() { // the socket may have opened since the last poll
-		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
+		w.refresh()
 	}
 	w.hidden = !w.visible() && len(w.changed) == 0 // a pending signal means that it closed during the probe
 }
@@ -286,9 +286,7 @@ func (w *listenerWatch) lookUp() (socket socketID, replaced bool) {
 	w.poller.mu.Lock()
 	defer w.poller.mu.Unlock()
 
-	if len(w.dialed) > 0 {
-		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
-	}
+	w.refresh()
 	for at := range w.dialed {
 		socket = max(socket, w.poller.targets[at].socket)
 	}
@@ -296,6 +294,26 @@ func (w *listenerWatch) lookUp() (socket socketID, replaced bool) {
 	replaced = w.replaced
 	w.replaced = false
 	return socket, replaced
+}
+
+// seesClosed reports whether the target's socket is watched, and closed. It asks the kernel now.
+func (w *listenerWatch) seesClosed() bool {
+	if w == nil {
+		return false
+	}
+
+	w.poller.mu.Lock()
+	w.refresh()
+	w.poller.mu.Unlock()
+
+	return w.state() == catalog.ListenerClosed
+}
+
+// refresh looks the watched sockets up between two polls. The caller holds poller.mu.
+func (w *listenerWatch) refresh() {
+	if len(w.dialed) > 0 {
+		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
+	}
 }
 
 // targetSocket follows the listening socket of a tag's target from result to result. A restart of the target then shows

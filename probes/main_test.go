@@ -61,6 +61,7 @@ type report struct {
 	output    string
 	seen      time.Time
 	condition catalog.Condition
+	cause     catalog.LateCause
 }
 
 // recorder records reports, and returns err for each.
@@ -73,7 +74,7 @@ type recorder struct {
 func (o *recorder) report(id string, res health.Result) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.reports = append(o.reports, report{id, res.Status, res.Output, res.Seen, res.Condition})
+	o.reports = append(o.reports, report{id, res.Status, res.Output, res.Seen, res.Condition, res.LateCause})
 	return o.err
 }
 

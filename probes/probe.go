@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"time"
 	"unicode/utf8"
 
@@ -17,6 +18,8 @@ type Result struct {
 	Output string         // for humans; may hold any bytes, and is truncated later
 	// Unanswered says that the probe failed without a reply of its target.
 	Unanswered bool
+	// Refused says that nothing listens on the target's port.
+	Refused bool
 	// RateLimited says that the target has answered with 429.
 	RateLimited bool
 }
@@ -87,8 +90,10 @@ func errorResult(ctx context.Context, what string, err error) Result {
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
-	return Result{Status: catalog.Critical, Output: fmt.Sprintf("%s: %v", what, err), Unanswered: true}
+	return Result{Status: catalog.Critical, Output: fmt.Sprintf("%s: %v", what, err), Unanswered: true, Refused: isRefusal(err)}
 }
+
+func isRefusal(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 
 // outputLimit returns how many bytes of output a check keeps.
 func outputLimit(def *catalog.CheckDefinition) int {

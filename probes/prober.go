@@ -47,7 +47,8 @@ type attempt struct {
 	delay  time.Duration // the rest of its time; see [owndelay]
 	paused bool          // the agent has paused meanwhile
 
-	doubted *Result // the error reply because of which this probe ran, or nil
+	timedOut bool    // it has taken all its time
+	doubted  *Result // the failure because of which this probe ran, or nil
 }
 
 func newProber(c *check, fallback time.Duration, open opener) *prober {
@@ -107,7 +108,8 @@ func (p *prober) tryFairly(ctx context.Context) attempt {
 
 	for first := true; ; first = false {
 		a := p.try(ctx, timeout, cause)
-		p.timedOut = a.Unanswered && a.took+a.delay >= timeout
+		a.timedOut = a.Unanswered && a.took+a.delay >= timeout
+		p.timedOut = a.timedOut
 		if !a.Unanswered || ctx.Err() != nil {
 			return a
 		}

@@ -62,9 +62,9 @@ func TestStatusesAreReported(t *testing.T) {
 		r.Reconcile([]catalog.CheckDefinition{def}, map[string]catalog.Status{"c": catalog.Passing})
 		advance(2900 * time.Millisecond)
 		want := []report{
-			{"c", catalog.Passing, "saw C\n(passing: failure 1 of 3 in a row)", time.Time{}, ""},
-			{"c", catalog.Passing, "saw C\n(passing: failure 2 of 3 in a row)", time.Time{}, ""},
-			{"c", catalog.Critical, "saw C", time.Time{}, ""},
+			{"c", catalog.Passing, "saw C\n(passing: failure 1 of 3 in a row)", time.Time{}, "", ""},
+			{"c", catalog.Passing, "saw C\n(passing: failure 2 of 3 in a row)", time.Time{}, "", ""},
+			{"c", catalog.Critical, "saw C", time.Time{}, "", ""},
 		}
 		got := o.take()
 		if len(got) != len(want) {

@@ -61,7 +61,7 @@ func (c *check) restore(status catalog.Status) {
 	c.ttl.output = p.Output
 	c.socket.id = p.Socket
 	if p.Usual > 0 {
-		c.lateness.durations = []time.Duration{p.Usual}
+		c.slowness.durations = []time.Duration{p.Usual}
 	}
 
 	// The caller may not have taken the status of a gap.
@@ -82,7 +82,7 @@ func (c *check) save() {
 		// Counts above the thresholds have no effect. Capping them avoids a write per probe.
 		Successes: min(v.successes, c.thresholds.successes), Failures: min(v.failures, max(c.thresholds.criticals, c.thresholds.warnings)),
 		Turns: v.flaps.transitions, Gaps: v.flaps.gaps, GapSince: v.gapSince, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
-		Socket: c.socket.id, Usual: c.lateness.roughlyUsual(),
+		Socket: c.socket.id, Usual: c.slowness.roughlyUsual(),
 	}
 	if !p.equal(&c.saved) {
 		c.saved = p

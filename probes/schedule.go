@@ -35,7 +35,7 @@ func periodic(fallback time.Duration, open opener) runFunc {
 		defer s.timer.Stop()
 		for s.wait(ctx) {
 			by := s.trigger()
-			a, ok := p.probeUntilSure(ctx, by != byInterval)
+			a, ok := p.probeUntilSure(ctx, by)
 			if !ok {
 				return
 			}
@@ -133,8 +133,10 @@ func (s *schedule) wait(ctx context.Context) bool {
 			if c.listener.state() == catalog.ListenerWatched {
 				s.opened = time.Now()
 			}
+			c.noteRestart()
 			c.wake(wokenByListener)
 		case <-c.recheck:
+			c.noteRestart()
 			s.recheck = recheckPlan{at: time.Now(), delay: initialRetry}
 			return true
 		case <-c.reregistered:
@@ -221,10 +223,12 @@ func (s *schedule) arm(last time.Time) {
 
 // retryDelay returns the time from the probe that began at last to an extra one, or 0 if there is none.
 func (s *schedule) retryDelay(last time.Time) time.Duration {
-	switch v := s.check.current(); {
-	case v.errors.relapsed: // a lucky retry would only end the failure sooner
+	switch {
+	case s.check.thresholds.weighsFailures():
+		// It probes every second anyway. A lucky retry would bring a broken instance back, and retries can lock the check
+		// out of a server that limits requests.
 		return 0
-	case v.unconfirmed():
+	case s.check.current().unconfirmed():
 		return quickRetry
 	case s.opened.IsZero():
 		return 0

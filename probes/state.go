@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/health"
 )
 
 // thresholds are the numbers of consecutive results that change a status. All are at least 1.
@@ -32,9 +31,9 @@ func thresholdsOf(def *catalog.CheckDefinition) thresholds {
 	return t
 }
 
-// weighsErrors reports whether the rules for error replies apply; see relapse.go and [maxErrorGap]. A user who sets
+// weighsFailures reports whether the rules of the default check apply; see flaky.go and [maxErrorGap]. A user who sets
 // thresholds or flap_limit has chosen other rules.
-func (t thresholds) weighsErrors() bool {
+func (t thresholds) weighsFailures() bool {
 	return t.fast && t.successes == 1 && t.criticals == 1 && t.damping.limit == 0
 }
 
@@ -50,7 +49,6 @@ type checkState struct {
 	gapSince time.Time
 	// retried says that a retry has ended a failure. Flapping counts that change only at the next probe.
 	retried bool
-	errors  recentErrors
 }
 
 // trigger says why a probe ran.
@@ -74,7 +72,7 @@ const (
 
 // confirmsAfter returns how old a gap must be before a failed probe confirms it.
 func (t thresholds) confirmsAfter(failure Result) time.Duration {
-	if t.weighsErrors() && failure.isErrorReply() {
+	if t.weighsFailures() && failure.isErrorReply() {
 		return maxErrorGap
 	}
 	return maxGap
@@ -135,9 +133,6 @@ func (v checkState) failureTurnsCritical(by trigger, t thresholds) bool {
 
 // unconfirmed reports whether the check is critical only because of a gap.
 func (v checkState) unconfirmed() bool { return !v.gapSince.IsZero() }
-
-// relapsing reports whether the check is healthy, but late because its errors keep returning.
-func (v checkState) relapsing() bool { return v.errors.relapsed && v.status.Healthy() }
 
 // initialState returns the state of a check that has a status but no results. A passing check starts at its success
 // threshold, so that a first warning takes effect at once.
@@ -203,22 +198,18 @@ func (v checkState) applyThresholds(result catalog.Status, t thresholds) checkSt
 // output returns the check's output in at most limit bytes. It adds notes if the status differs from the result. The
 // flapping note comes first, because it overrides any result.
 func (v checkState) output(result Result, t thresholds, limit int) string {
-	if v.relapsing() {
-		return truncate(health.RelapseOutput(v.errors.last), limit)
-	}
-
-	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result.Status, t)
+	flapping, held := v.flaps.note(t.damping), v.thresholdNote(result, t)
 	space := max(0, limit-len(flapping)-len(held))
 	return flapping + truncate(result.Output, space) + held
 }
 
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
 // `muster ready` of 0.4.0 recognizes a failed probe by this note.
-func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
-	switch {
-	case v.unconfirmed():
+func (v checkState) thresholdNote(res Result, t thresholds) string {
+	switch result := res.Status; {
+	case v.unconfirmed() && res.Refused:
 		return "\n(unconfirmed: this may be a restart)"
-	case v.undamped == result:
+	case v.unconfirmed(), v.undamped == result:
 		return ""
 	case result == catalog.Critical && v.failures == 0:
 		return fmt.Sprintf("\n(%s: an extra probe after a drain does not count)", v.undamped)

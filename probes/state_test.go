@@ -62,7 +62,7 @@ func TestThresholdNote(t *testing.T) {
 		{catalog.Passing, catalog.Passing, ""},
 		{catalog.Critical, catalog.Critical, ""},
 	} {
-		if got := initialState(c.from, th).apply(c.saw, time.Now(), th).thresholdNote(c.saw, th); got != c.want {
+		if got := initialState(c.from, th).apply(c.saw, time.Now(), th).thresholdNote(Result{Status: c.saw}, th); got != c.want {
 			t.Errorf("%s after %s: got %q, want %q", c.saw, c.from, got, c.want)
 		}
 	}

@@ -30,7 +30,7 @@ func (r *Runner) Strain(checkID string) catalog.Strain {
 	switch {
 	case c.rateLimited:
 		return catalog.StrainRateLimited
-	case len(c.lateness.durations) >= minTimedProbes && c.lateness.usual() > maxCheapProbe:
+	case len(c.slowness.durations) >= minTimedProbes && c.slowness.usual() > maxCheapProbe:
 		return catalog.StrainSlow
 	}
 	return ""

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 
 	"muster/catalog"
 )
@@ -33,8 +32,8 @@ func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 			return Result{Status: catalog.Critical, Output: withOutput(fmt.Sprintf("%s: the answer does not match %q.", what, expect), buf[:n])}
 		case err == nil:
 			return Result{Status: catalog.Passing, Output: withOutput(what+": Success", buf[:n])}
-		case errors.Is(err, syscall.ECONNREFUSED):
-			return Result{Status: catalog.Critical, Output: what + ": refused, nothing listens", Unanswered: true}
+		case isRefusal(err):
+			return Result{Status: catalog.Critical, Output: what + ": refused, nothing listens", Unanswered: true, Refused: true}
 		case expect == nil && errors.Is(err, os.ErrDeadlineExceeded) && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return Result{Status: catalog.Passing, Output: what + ": not refused"}
 		}

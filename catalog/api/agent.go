@@ -198,14 +198,17 @@ type CheckStanding struct {
 	Listener string
 	// Late says that DNS prefers other instances, although the check passes or warns.
 	Late bool `json:",omitempty"`
-	// LateCause is "slow" if a probe is overdue, and "relapse" if errors keep returning. It is empty if that is unknown, as
-	// with discard_check_output.
+	// LateCause is "slow" if a probe is overdue, and "relapse" if the check is flaky. It is empty if that is unknown, as
+	// with discard_check_output below level 9.
 	LateCause string `json:",omitempty"`
 	// Strain is set if a probe every second overtaxes the target: "rate-limited" if it answers with 429, and "slow" if
 	// it usually takes over half a second.
 	Strain string `json:",omitempty"`
 	// LastProbe is nil from agents up to 0.4.0.
 	LastProbe *LastProbe `json:",omitempty"`
+	// DrainOver is set for an agent's maintenance. It is true if that has been a drain, and now only waits for probes.
+	// It is nil from agents up to 0.5.0.
+	DrainOver *bool `json:",omitempty"`
 	// Awaited says that a drain is over, and that the instance stays in maintenance until this check has judged it. Agents
 	// up to 0.5.0 never set it.
 	Awaited bool `json:",omitempty"`

@@ -178,6 +178,8 @@ type ExplainedCheck struct {
 	// Late and LateCause are as in [CheckStanding].
 	Late      bool   `json:",omitempty"`
 	LateCause string `json:",omitempty"`
+	// DrainOver is as in [CheckStanding]. It is never set below level 9, or for an agent of 0.5.0.
+	DrainOver bool `json:",omitempty"`
 	// Awaited is as in [CheckStanding]. It is set only for checks of this agent.
 	Awaited bool `json:",omitempty"`
 	// Uncommitted is set for evidence that this agent's DNS uses, but that its catalog does not have. Output describes it.

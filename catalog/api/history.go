@@ -112,8 +112,10 @@ type HistoryState struct {
 	// WhenAllCritical is that key of the instance's guard. Failed means that the guard still counts its failure.
 	WhenAllCritical string `json:",omitempty"`
 	Failed          bool   `json:",omitempty"`
-	// Late means that a probe is overdue, or that errors keep returning.
+	// Late means that the instance is slow or flaky.
 	Late bool `json:",omitempty"`
+	// Flaky means that it is late, and known not to be slow. It is never set below level 9.
+	Flaky bool `json:",omitempty"`
 	// Priority is dns.priority of the instance, or nil for the default.
 	Priority *int `json:",omitempty"`
 	// Registration is nil in an event that did not change it.

@@ -79,6 +79,8 @@ func readSetStatus(r *rowjson.Reader, c *SetStatus) {
 			c.Status = catalog.Status(r.Text())
 		case "Condition":
 			c.Condition = catalog.Condition(r.Text())
+		case "LateCause":
+			c.LateCause = catalog.LateCause(r.Text())
 		case "Output":
 			c.Output = r.Text()
 		default:

@@ -36,6 +36,7 @@ type SetStatus struct {
 	CheckID   string
 	Status    catalog.Status
 	Condition catalog.Condition `json:",omitempty" level:"5"`
+	LateCause catalog.LateCause `json:",omitempty" level:"9"`
 	Output    string            `json:",omitempty"`
 }
 

@@ -23,7 +23,7 @@ func Count(instances []Group, braked bool, settings Settings) (c Census) {
 		if service.Decide(i.Instance).In() {
 			c.InDNS += i.Count
 		}
-		if i.Late {
+		if i.Late() {
 			c.Late += i.Count
 		}
 		status := i.reportedStatus()

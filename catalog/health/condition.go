@@ -37,9 +37,11 @@ const Unconfirmed catalog.Condition = "unconfirmed"
 // failed. It moves no exclusive tag.
 const Pending catalog.Condition = "pending"
 
-// Late is the condition of a passing or warning check whose probe is overdue, or whose errors keep returning. It changes
-// only DNS; see late.go.
+// Late is the condition of a passing or warning check that is slow or flaky. It changes only DNS; see late.go.
 const Late catalog.Condition = "late"
+
+// DrainOver is the condition of the maintenance that follows a drain, until the instance's probes end it.
+const DrainOver catalog.Condition = "drain-over"
 
 // The conditions of the checks that an overlay adds. The catalog never stores them.
 const (
@@ -84,7 +86,7 @@ func NodeCondition(c *catalog.Check) catalog.Condition {
 
 // SameConditionInDNS reports whether the conditions of two versions of a check have the same effect on answers.
 func SameConditionInDNS(a, b *catalog.Check) bool {
-	return NodeCondition(a) == NodeCondition(b) && IsLate(a) == IsLate(b)
+	return NodeCondition(a) == NodeCondition(b) && GradeOf(a) == GradeOf(b)
 }
 
 // Reports reports whether a node in a condition keeps its rows current, as far as the catalog knows. It is false for an
@@ -112,6 +114,9 @@ func Storable(level int, id string, status catalog.Status, is catalog.Condition)
 	if is == Late {
 		return status.Healthy() && level >= catalog.LevelLate
 	}
+	if is == DrainOver {
+		return status == catalog.Critical && level >= catalog.LevelCauses
+	}
 	return status == catalog.Critical && (is == Unconfirmed || is == Pending && level >= catalog.LevelRoles)
 }
 
@@ -119,6 +124,7 @@ func Storable(level int, id string, status catalog.Status, is catalog.Condition)
 type Result struct {
 	Status    catalog.Status
 	Condition catalog.Condition // Unconfirmed, Late or empty
+	LateCause catalog.LateCause // with Late
 	Output    string
 	Seen      time.Time
 	// Reply is what the target itself has just said, before thresholds. It is empty if the target said nothing, as after

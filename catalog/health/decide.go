@@ -14,9 +14,9 @@ type Instance struct {
 	Evidence catalog.Condition
 	Warns    bool // with HostDown: it is in warning apart from that
 
-	// Late says that it passes or warns, and that a check is [Late]. It is false while its agent does not report, because
+	// Grade is the worst among its checks, if it passes or warns. It is Sound while its agent does not report, because
 	// that agent could not take it back.
-	Late     bool
+	Grade    Grade
 	Priority int // as in DNS: those with the lowest are active, and the others are stand-bys
 
 	Guarded         bool
@@ -34,7 +34,7 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 		if node := NodeCondition(c); !Reports(node) {
 			is.Agent = node
 		}
-		is.Late = is.Late || IsLate(c)
+		is.Grade = max(is.Grade, GradeOf(c))
 		switch {
 		case c.Condition == Removed:
 			is.Evidence = Removed
@@ -47,7 +47,9 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 	if hostDown && others.Healthy() && is.Evidence == "" {
 		is.Evidence, is.Warns = HostDown, others == catalog.Warning
 	}
-	is.Late = is.Late && is.Status.Healthy() && is.Agent == ""
+	if !is.Status.Healthy() || is.Agent != "" {
+		is.Grade = Sound
+	}
 	if i != nil {
 		is.Priority = i.Priority()
 	}
@@ -57,17 +59,20 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 	return is
 }
 
+// Late reports whether the instance is slow or flaky.
+func (i Instance) Late() bool { return i.Grade != Sound }
+
 // Independent reports whether the instance's verdict neither depends on other instances nor changes theirs, unless they
 // are not independent themselves.
 func (i Instance) Independent() bool {
-	return !i.Guarded && i.Agent == "" && i.Evidence != HostDown && !i.Late
+	return !i.Guarded && i.Agent == "" && i.Evidence != HostDown && !i.Late()
 }
 
 // Settings are the parts of the configuration and of the question that the decision reads.
 type Settings struct {
 	OnlyPassing bool // instances in warning are out
 	ByTag       bool // the name selects by tag, which may be a role
-	KeepLate    bool // late instances count as prompt
+	KeepLate    bool // late instances count as sound
 }
 
 // Service is what the instances of a service contribute to each other's verdicts. It is comparable. With only Settings
@@ -98,7 +103,7 @@ func Survey(instances []Group, braked bool, settings Settings) Service {
 		s.allCritical = s.allCritical && !i.Status.Healthy()
 		s.noneLeft = s.noneLeft && (i.Unselected || !s.accepts(i.Status))
 		allReport = allReport && i.Agent == ""
-		anyLate = anyLate || i.Late
+		anyLate = anyLate || i.Late()
 	}
 
 	if !allReport {

@@ -21,6 +21,9 @@ func parse(t *testing.T, words string) Instance {
 			checks = append(checks, &catalog.Check{ID: word, Status: catalog.Critical, Condition: is})
 		case is == Late:
 			checks = append(checks, &catalog.Check{ID: word, ServiceID: "i", Status: catalog.Passing, Condition: is})
+		case word == "slow" || word == "flaky":
+			cause := map[string]catalog.LateCause{"slow": catalog.Slow, "flaky": catalog.Flaky}[word]
+			checks = append(checks, &catalog.Check{ID: word, ServiceID: "i", Status: catalog.Passing, Condition: Late, LateCause: cause})
 		case word == "stand-by":
 			i.DNS = &catalog.InstanceDNS{Priority: 5}
 		case is == Removed:
@@ -64,6 +67,16 @@ func TestDecide(t *testing.T) {
 		{"a late instance yields", "", "late, passing, passing", "late healthy healthy"},
 		{"so do half of them", "", "late, warning", "late healthy"},
 		{"but not more", "", "late, late, passing", "healthy healthy healthy"},
+		{"a hang yields beside a flaky instance", "", "slow, flaky, passing", "late healthy healthy"},
+		{"also if all others are flaky", "", "slow, flaky", "late healthy"},
+		{"both yield to as many sound ones", "", "slow, flaky, passing, passing", "late late healthy healthy"},
+		{"flaky ones yield only to sound ones", "", "flaky, flaky, passing", "healthy healthy healthy"},
+		{"most slow ones stay, and so do those that are better", "", "slow, slow, slow, flaky, passing", "healthy healthy healthy healthy healthy"},
+		{"the worst check of an instance counts", "", "slow flaky, flaky", "late healthy"},
+		{"without a cause, an instance counts as slow", "", "late, flaky, passing", "late healthy healthy"},
+		{"a flaky instance causes no failover", "", "flaky, stand-by, stand-by", "healthy healthy healthy"},
+		{"nor does a slow one, to a flaky stand-by", "", "slow, flaky stand-by", "healthy healthy"},
+		{"a slow stand-by yields to a flaky instance", "", "flaky, slow stand-by", "healthy late"},
 		{"a lone one stays", "only_passing", "late, critical, maintenance, warning", "healthy critical maintenance not-passing"},
 		{"so does a late primary", "by_tag", "late, passing other", "healthy not-selected"},
 		{"lateness causes no failover", "", "late, stand-by, stand-by", "healthy healthy healthy"},
@@ -121,5 +134,26 @@ func TestAHoldOnALatePrimaryEmptiesItsRole(t *testing.T) {
 	members := []Member{{Instance: parse(t, "late"), Roles: []string{"primary"}, Selected: true}, {Instance: parse(t, "passing")}}
 	if e := HoldEffect(members, nil, Settings{}); len(e.Roles) != 1 {
 		t.Errorf("the hold empties the roles %q", e.Roles)
+	}
+}
+
+func TestNoGradeComesFromAnOutput(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		field  catalog.LateCause
+		output string
+		grade  Grade
+		shown  catalog.LateCause
+	}{
+		{"a flaky check", catalog.Flaky, FlakyOutput("503"), Flaky, catalog.Flaky},
+		{"its output is discarded", catalog.Flaky, "", Flaky, catalog.Flaky},
+		{"the output of a slow one looks flaky", catalog.Slow, FlakyOutput("503"), Slow, catalog.Slow},
+		{"a flaky check of 0.5.0", "", "relapse: it fails some of its probes. The last error:\n503", Slow, catalog.Flaky},
+		{"a slow check of 0.5.0", "", "HTTP GET /: 200 OK", Slow, catalog.Slow},
+	} {
+		row := &catalog.Check{ServiceID: "i", Status: catalog.Passing, Condition: Late, LateCause: c.field, Output: c.output}
+		if GradeOf(row) != c.grade || CauseOfLate(row) != c.shown {
+			t.Errorf("%s has the grade %d and shows %q, want %d and %q", c.name, GradeOf(row), CauseOfLate(row), c.grade, c.shown)
+		}
 	}
 }

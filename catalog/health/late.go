@@ -1,91 +1,84 @@
 package health
 
 import (
-	"cmp"
 	"math"
-	"strings"
 
 	"muster/catalog"
 )
 
-// Being late is weaker evidence than failing. One late instance among prompt ones probably hangs. But if most are late,
-// the service is overloaded or waits for its database, and the few prompt instances could not take all its traffic. So
-// late instances yield only to at least as many prompt ones.
+// A slow or flaky instance is late. That is weaker evidence than failing. One late instance among sound ones probably
+// has a fault of its own. But if most are late, the service is overloaded or waits for its database, and the few sound
+// instances could not take all its traffic. So an instance yields only if at least half of the healthy ones are better.
 //
-// Two kinds of instance do not count as prompt. One that a guard keeps is critical, which is worse than late. And a
+// A flaky instance still serves some requests, and a slow one may hang. So flaky is better than slow. If both ranked alike,
+// a hung instance would stay in DNS beside a flaky and a sound one, because two of the three are late.
+//
+// Two kinds of instance do not count as better. One that a guard keeps is critical, which is worse than late. And a
 // stand-by does not count against an active instance, because one slow reply must not cause a failover.
 
-// IsLate reports whether a check makes its instance late.
-func IsLate(c *catalog.Check) bool { return c.Condition == Late && c.ServiceID != "" }
+// Grade orders instances that pass or warn. A lower one is better.
+type Grade uint8
 
-// relapsePrefix starts the output of a check that is late because its errors keep returning. The replicated state has
-// one condition for both causes, and no answer depends on the cause. Agents of other releases read this text.
-const relapsePrefix = "relapse: "
-
-// RelapseOutput returns the output of a check in a relapse. lastError is the output of its last failed probe.
-func RelapseOutput(lastError string) string {
-	return relapsePrefix + "it fails some of its probes. The last error:\n" + lastError
-}
-
-// LateCause says why a check is late. The HTTP API has these values.
-type LateCause string
-
-// The causes.
+// The grades.
 const (
-	Slow    LateCause = "slow"
-	Relapse LateCause = "relapse"
+	Sound Grade = iota
+	Flaky
+	Slow
 )
 
-// CauseOfLate returns why a check is late. It is empty if the check is not, or if its agent keeps no output.
-func CauseOfLate(c *catalog.Check) LateCause {
+// IsLate reports whether a check makes its instance slow or flaky.
+func IsLate(c *catalog.Check) bool { return c.Condition == Late && c.ServiceID != "" }
+
+// GradeOf returns the grade that a check gives its instance. A late check has no cause below [catalog.LevelCauses], or if
+// its agent or a relay runs 0.5.0. It then counts as slow, so that all such instances rank alike.
+func GradeOf(c *catalog.Check) Grade {
 	switch {
-	case !IsLate(c), len(c.Output) < len(relapsePrefix):
-		return ""
-	case strings.HasPrefix(c.Output, relapsePrefix):
-		return Relapse
+	case !IsLate(c):
+		return Sound
+	case c.LateCause == catalog.Flaky:
+		return Flaky
 	}
 	return Slow
 }
 
-// Describe returns the cause in words.
-func (c LateCause) Describe() string {
-	switch c {
-	case Slow:
-		return "its probe is overdue"
-	case Relapse:
-		return "it fails some of its probes"
+// CauseOfLate returns why a check is late, for people. It is empty if the check is not, or if that is unknown.
+func CauseOfLate(c *catalog.Check) catalog.LateCause {
+	switch {
+	case !IsLate(c):
+		return ""
+	case c.LateCause != "":
+		return c.LateCause
 	}
-	return "its probes are slow, or some fail"
+	return causeFromOutput(c.Output)
 }
 
-// DescribeLate says why an instance with these checks is late.
-func DescribeLate(checks []*catalog.Check) string {
-	var cause LateCause
+// WorstCause returns why an instance with these checks is late, for people.
+func WorstCause(checks []*catalog.Check) (worst catalog.LateCause) {
 	for _, c := range checks {
-		cause = cmp.Or(cause, CauseOfLate(c))
+		if cause := CauseOfLate(c); worst == "" || cause == catalog.Slow {
+			worst = cause
+		}
 	}
-	return cause.Describe()
+	return worst
 }
 
-// lateRule says which late instances of a name yield. With the zero value, all stay.
+// lateRule says which instances of a name yield. With the zero value, all stay.
 type lateRule struct {
-	active       int // the priority of the instances that are no stand-bys
-	dropActive   bool
-	dropStandBys bool
+	active int // the priority of the instances that are no stand-bys
+	// These are the best grades that yield. Sound means that none does.
+	forActive, forStandBys Grade
 }
 
 func (r lateRule) drops(i Instance) bool {
-	switch {
-	case !i.Late:
-		return false
-	case i.Priority == r.active:
-		return r.dropActive
+	yields := r.forStandBys
+	if i.Priority == r.active {
+		yields = r.forActive
 	}
-	return r.dropStandBys
+	return yields != Sound && i.Grade >= yields
 }
 
 // MayDropLate reports whether an instance may have the verdict [Overdue]. It is false if none is late.
-func (s Service) MayDropLate() bool { return s.late.dropActive || s.late.dropStandBys }
+func (s Service) MayDropLate() bool { return s.late.forActive != Sound || s.late.forStandBys != Sound }
 
 // surveyLate returns the rule for a name. s has all other rules already.
 func (s Service) surveyLate(instances []Group) lateRule {
@@ -96,27 +89,31 @@ func (s Service) surveyLate(instances []Group) lateRule {
 		}
 	}
 
-	var all, active lateCount
+	var all, active gradeCount
 	for _, i := range instances {
 		if s.Decide(i.Instance) != Healthy {
 			continue
 		}
 
-		all.add(i)
+		all[i.Grade] += i.Count
 		if i.Priority == best {
-			active.add(i)
+			active[i.Grade] += i.Count
 		}
 	}
 
-	return lateRule{active: best, dropActive: active.late <= active.prompt, dropStandBys: all.late <= all.prompt}
+	return lateRule{active: best, forActive: active.bestThatYields(), forStandBys: all.bestThatYields()}
 }
 
-type lateCount struct{ late, prompt int }
+// gradeCount has the number of instances of each grade.
+type gradeCount [Slow + 1]int
 
-func (c *lateCount) add(i Group) {
-	if i.Late {
-		c.late += i.Count
-	} else {
-		c.prompt += i.Count
+// bestThatYields returns the best grade to which at least half of the instances are superior, or Sound if there is none.
+func (c gradeCount) bestThatYields() Grade {
+	switch {
+	case c[Sound] >= c[Flaky]+c[Slow]:
+		return Flaky
+	case c[Sound]+c[Flaky] >= c[Slow]:
+		return Slow
 	}
+	return Sound
 }

@@ -37,7 +37,7 @@ var verdictTexts = map[Verdict]string{
 	NotPassing:   "in warning, and only_passing is set",
 	NotReporting: "its agent cannot reach a server, so its status or its role may be outdated, and there are other instances",
 	NotSelected:  "the name selects other instances",
-	Overdue:      "late, and enough other instances can take over",
+	Overdue:      "slow or flaky, and enough other instances can take over",
 }
 
 // Describe returns the reason for people.

@@ -22,6 +22,7 @@ type trackedCheck struct {
 	reported      bool           // a result arrived, even if it changed nothing
 	resumed       time.Time      // when the status was restored from the previous process, or zero
 	lastProbe     catalog.LastProbe
+	failure       failureKind
 	transitions   []catalog.Transition
 	role          roleState // of the check of a tag
 }
@@ -57,6 +58,7 @@ func (old *trackedCheck) redefine(c *check, to target, mayRun bool, row catalog.
 		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
 		if row.Definition == nil && row.Type == old.row.Type {
 			row.Condition = old.row.Condition
+			row.LateCause = old.row.LateCause
 		}
 	}
 	if old == nil && mayRun && startsPending(&row) {
@@ -100,7 +102,12 @@ func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 			st.criticalSince = res.Seen
 		}
 	}
-	row.Status, row.Condition, row.Output = res.Status, res.Condition, res.Output
+	st.failure = old.failure.after(res)
+
+	row.Status = res.Status
+	row.Condition = res.Condition
+	row.LateCause = res.LateCause
+	row.Output = res.Output
 	if old.row.Condition == health.Pending && res.Status == catalog.Critical && res.Reply.Healthy() {
 		row.Condition = health.Pending // it needs more successes in a row
 	}
@@ -116,9 +123,7 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	if s.cfg.DiscardOutput != nil && s.cfg.DiscardOutput() {
 		res.Output = ""
 	}
-	if res.Condition == health.Late && s.cfg.StoresLate != nil && !s.cfg.StoresLate() {
-		res.Condition = "" // the catalog would differ in every pass
-	}
+	res = s.storable(res)
 	s.mu.Lock()
 	old := s.states[checkID]
 	if old == nil {
@@ -142,7 +147,7 @@ func (s *Store) Report(checkID string, res health.Result) error {
 		s.applyTagChecks(st.row.ServiceID)
 	}
 	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition || res.Restarted
-	if health.CauseOfLate(st.row) != health.CauseOfLate(old.row) {
+	if !sameLateness(st.row, old.row) {
 		statusChanged = true
 	}
 	if statusChanged || st.row.Output != old.row.Output {
@@ -157,12 +162,51 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	switch {
 	case statusChanged && old.isUrgent(res.Status, res.Seen):
 		s.urgent.Notify()
-	case statusChanged || st.row.Explains(old.row) || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
+	case statusChanged, st.row.Explains(old.row):
 		s.routine.Notify()
-	case st.row.Output != old.row.Output && !catalog.IsTagCheck(checkID): // the catalog has no output of a tag's check
+	case st.row.Output == old.row.Output:
+	case s.cfg.UpdateInterval == 0, st.failure != old.failure:
+		s.routine.Notify()
+	case !catalog.IsTagCheck(checkID): // the catalog has no output of a tag's check
 		s.newOutput.Notify()
 	}
 	return nil
+}
+
+// storable returns a result without what the cluster's level lacks. The catalog would otherwise differ in every pass.
+func (s *Store) storable(res health.Result) health.Result {
+	if res.Condition != health.Late || s.cfg.HasLevel == nil || s.cfg.HasLevel(catalog.LevelCauses) {
+		return res
+	}
+
+	res.LateCause = ""
+	if !s.cfg.HasLevel(catalog.LevelLate) {
+		res.Condition = ""
+	}
+	return res
+}
+
+// failureKind says whether the target of a failing check has replied. The zero value is for a check that does not fail.
+//
+// A change of only the output waits for [Config.UpdateInterval]. But when a closed port turns into a new version that
+// answers 500, other hosts must not go on showing "connection refused" for minutes. So a new kind sends the output at once.
+type failureKind struct {
+	replied bool
+	since   time.Time
+}
+
+// after returns the kind after a result.
+func (f failureKind) after(res health.Result) failureKind {
+	replied := res.Reply == catalog.Critical
+	switch {
+	case res.Status != catalog.Critical:
+		return failureKind{}
+	case res.Reply.Healthy(): // it waits for a threshold
+		return f
+	case replied == f.replied && !f.since.IsZero():
+		return f
+	}
+	return failureKind{replied: replied, since: time.Now()}
 }
 
 // isUrgent reports whether a result degrades a check that is not flapping.

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -28,6 +29,14 @@ const rareInterval = 30 * time.Second
 type drainEnd struct {
 	at time.Time
 	by *command.Author
+}
+
+// maintenanceCondition returns the condition for the row of a maintenance check.
+func (c *check) maintenanceCondition() catalog.Condition {
+	if c.ended != nil {
+		return health.DrainOver
+	}
+	return ""
 }
 
 // endMaintenance turns the maintenance of an instance off, or that of the node if serviceID is empty. After a drain, it

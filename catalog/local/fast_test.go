@@ -3,7 +3,9 @@ package local
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,25 +51,34 @@ func TestOlderReleasesFindTheTimesOfAFastCheck(t *testing.T) {
 }
 
 func TestLatenessIsSynced(t *testing.T) {
-	for level, want := range map[int]int{catalog.LevelLate - 1: 0, catalog.LevelLate: 1} {
+	sound := health.Result{Status: catalog.Passing}
+	slow := health.Result{Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Slow}
+	flaky := health.Result{Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Flaky}
+
+	// The results have no output, as with discard_check_output. So only the field can tell the causes apart.
+	for level, want := range map[int]string{
+		catalog.LevelLate - 1: "sound/0 sound/0 sound/0 sound/0",
+		catalog.LevelLate:     "slow/1 slow/0 slow/0 sound/1",
+		catalog.LevelCauses:   "slow/1 flaky/1 slow/1 sound/1",
+	} {
 		inBubble(t, nil, func(b *fixture) {
-			b.store.cfg.StoresLate = func() bool { return level >= catalog.LevelLate }
+			b.store.cfg.HasLevel = func(needed int) bool { return level >= needed }
 			_, err := b.Apply(t.Context(), &command.SetLevel{Level: level})
-			must(t, err, b.store.Register(svc("a", fast("c")), false))
+			must(t, err, b.store.Register(svc("a", fast("c")), false), b.store.Report("c", sound))
+			time.Sleep(time.Minute)
 
-			report := func(is catalog.Condition) (late bool, writes int) {
+			var got []string
+			for _, res := range []health.Result{slow, flaky, slow, sound} {
 				before := b.applied()
-				must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Condition: is}))
+				must(t, b.store.Report("c", res))
 				time.Sleep(5 * time.Minute)
-				return health.IsLate(b.state.Snapshot().Check(self.Name, "c")), b.applied() - before
-			}
 
-			report("")
-			if late, writes := report(health.Late); late != (want > 0) || writes != want {
-				t.Errorf("level %d: late is %v after %d writes", level, late, writes)
+				grade := health.GradeOf(b.state.Snapshot().Check(self.Name, "c"))
+				word := [...]string{health.Sound: "sound", health.Flaky: "flaky", health.Slow: "slow"}[grade]
+				got = append(got, fmt.Sprint(word, "/", b.applied()-before))
 			}
-			if late, writes := report(""); late || writes != want {
-				t.Errorf("level %d, when it is prompt: late is %v after %d writes", level, late, writes)
+			if strings.Join(got, " ") != want {
+				t.Errorf("level %d: the grades, with the writes for each, are %q, want %q", level, got, want)
 			}
 		})
 	}
@@ -86,7 +97,7 @@ func TestLatenessEndsWithTheAgent(t *testing.T) {
 	})
 }
 
-// The cause is in the output, whose changes otherwise wait for minutes.
+// Below level 9, the cause is only in the output, whose changes otherwise wait for minutes.
 func TestCauseOfLatenessIsSynced(t *testing.T) {
 	inBubble(t, nil, func(b *fixture) {
 		_, err := b.Apply(t.Context(), &command.SetLevel{Level: catalog.LevelLate})
@@ -94,11 +105,11 @@ func TestCauseOfLatenessIsSynced(t *testing.T) {
 
 		for _, step := range []struct {
 			output string
-			want   health.LateCause
+			want   catalog.LateCause
 		}{
-			{"HTTP GET /: 200 OK", health.Slow},
-			{health.RelapseOutput("HTTP GET /: 503"), health.Relapse},
-			{"HTTP GET /: 200 OK Output: relapse: none", health.Slow},
+			{"HTTP GET /: 200 OK", catalog.Slow},
+			{health.FlakyOutput("HTTP GET /: 503"), catalog.Flaky},
+			{"HTTP GET /: 200 OK Output: relapse: none", catalog.Slow},
 			{"", ""},
 		} {
 			must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Condition: health.Late, Output: step.output}))
@@ -107,6 +118,52 @@ func TestCauseOfLatenessIsSynced(t *testing.T) {
 			if got := health.CauseOfLate(b.state.Snapshot().Check(self.Name, "c")); got != step.want {
 				t.Errorf("after the output %q, the catalog has the cause %q, want %q", step.output, got, step.want)
 			}
+		}
+	})
+}
+
+func TestANewKindOfFailureSendsItsOutput(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
+		b.store.cfg.UpdateInterval = 5 * time.Minute
+		must(t, b.store.Register(svc("a", fast("c")), false))
+
+		for _, step := range []struct {
+			name         string
+			reply        catalog.Status
+			output, want string
+		}{
+			{"the port closes", "", "refused", "refused"},
+			{"a new version answers with an error", catalog.Critical, "500", "500"},
+			{"another error waits for the interval", catalog.Critical, "503", "500"},
+			{"the program hangs", "", "timeout", "timeout"},
+			{"another failure without a reply waits too", "", "refused", "timeout"},
+		} {
+			must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Reply: step.reply, Output: step.output}))
+			time.Sleep(2 * time.Second)
+
+			if got := b.state.Snapshot().Check(self.Name, "c").Output; got != step.want {
+				t.Errorf("%s: the catalog has the output %q, want %q", step.name, got, step.want)
+			}
+		}
+	})
+}
+
+func TestAlternatingFailuresKeepTheLimitOnWrites(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
+		b.store.cfg.UpdateInterval = 5 * time.Minute
+		must(t, b.store.Register(svc("a", fast("c")), false))
+		time.Sleep(time.Second)
+
+		before := b.applied()
+		for n := range 1000 {
+			reply := []catalog.Status{"", catalog.Critical}[n%2]
+			must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Reply: reply, Output: fmt.Sprint(n)}))
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		const limit = routineBurst * int(10*time.Second/routinePeriod+1)
+		if writes := b.applied() - before; writes > limit {
+			t.Errorf("%d writes in 10 s, want at most %d", writes, limit)
 		}
 	})
 }

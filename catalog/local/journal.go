@@ -121,15 +121,15 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 		write = m.states.Keep
 	}
 
-	// An older release would send a saved lateness to the servers, and never take it back.
+	// An older release would send these conditions to the servers, and never take them back.
 	condition := st.row.Condition
-	if condition == health.Late {
+	if condition == health.Late || condition == health.DrainOver {
 		condition = ""
 	}
 
 	output := st.row.Output
-	if health.CauseOfLate(st.row) == health.Relapse {
-		output = "" // it would outlast the relapse
+	if health.CauseOfLate(st.row) == catalog.Flaky {
+		output = "" // it would outlast the flakiness
 	}
 
 	write(st.check.def.ID, savedState{

@@ -45,6 +45,7 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 		refused = cmp.Or(refused, r)
 	}
 
+	y.lastPass = now
 	if outputs { // after a failed pass they stay due
 		y.flushed = now
 	}
@@ -173,8 +174,12 @@ func (y *Syncer) compare(d *planner) *comparison {
 	}
 	d.seen = make(map[string]time.Time, len(c.want.checks))
 	d.hasResult = make(map[string]bool, len(c.want.checks))
+	d.failsAnew = map[string]bool{}
 	for id := range c.want.checks {
 		st := store.states[id]
+		if since := st.failure.since; !since.IsZero() && !since.Before(y.lastPass) {
+			d.failsAnew[id] = true
+		}
 		d.seen[id] = st.seen
 		d.hasResult[id] = st.reported || !st.seen.IsZero()
 	}

@@ -94,6 +94,8 @@ type planner struct {
 	seen map[string]time.Time // when each check's status was seen, by check ID
 	// hasResult names the checks that have had a result. One that has failed from its start has no time in seen.
 	hasResult map[string]bool
+	// failsAnew names the checks whose [failureKind] has changed since the last pass.
+	failsAnew map[string]bool
 	have      rows
 	// snapshot is the source of have. It holds the aggregate status of checks with observers.
 	snapshot *state.Snapshot
@@ -240,12 +242,17 @@ func (d *planner) checkSteps(p *plan, registers map[registrationKey]*command.Reg
 			r := d.register(registers, registrationKey{want.ServiceID, d.secrets.check(want)})
 			r.Checks = append(r.Checks, d.checkToRegister(want))
 			r.Own = r.Own || want.Definition != nil
-		case !sameStatus(want, have), want.Explains(have), want.Output != have.Output && d.sendOutputs:
+		case !sameStatus(want, have), want.Explains(have), d.outputIsDue(want, have):
 			p.steps = append(p.steps, d.statusStep(want).withToken(d.secrets.service("")))
 		case want.Output != have.Output:
 			p.outputsDeferred = true
 		}
 	}
+}
+
+// outputIsDue reports whether a check has another output than the catalog, and that must not wait any longer.
+func (d *planner) outputIsDue(want, have *catalog.Check) bool {
+	return want.Output != have.Output && (d.sendOutputs || d.failsAnew[want.ID])
 }
 
 // checkToRegister returns a check as it is sent in a registration. When the definition of a check with observers
@@ -278,7 +285,7 @@ func (d *planner) statusStep(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
 	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &command.SetStatus{
-		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Condition: c.Condition, Output: c.Output,
+		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Condition: c.Condition, LateCause: c.LateCause, Output: c.Output,
 	}}
 	if c.Definition != nil {
 		s.command = &command.Observe{Node: d.node.Name, CheckID: c.ID, Observer: d.node.Name, Status: c.Status, Output: c.Output}
@@ -373,13 +380,19 @@ func sameInstance(want, have *catalog.Instance) bool {
 // sameStatus reports whether the catalog has a check's status, confirmation and lateness. A catalog below
 // [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
 func sameStatus(want, have *catalog.Check) bool {
-	if health.IsLate(want) != health.IsLate(have) || health.CauseOfLate(want) != health.CauseOfLate(have) {
+	if !sameLateness(want, have) {
 		return false
 	}
 	if have.Condition == health.Pending && want.Condition != health.Pending {
 		return false
 	}
 	return want.Status == have.Status && (health.Confirmed(have) || !health.Confirmed(want))
+}
+
+// sameLateness reports whether two versions of a check are slow or flaky in the same way. Below [catalog.LevelCauses],
+// only their outputs can tell.
+func sameLateness(a, b *catalog.Check) bool {
+	return health.IsLate(a) == health.IsLate(b) && a.LateCause == b.LateCause && health.CauseOfLate(a) == health.CauseOfLate(b)
 }
 
 // sameDefinition compares everything except status and output.

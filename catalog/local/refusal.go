@@ -166,14 +166,14 @@ func (d *planner) moveFallback(want, have *catalog.Check) []step {
 
 // resultFallback lets the node's token write the result of a check that the catalog has.
 func (d *planner) resultFallback(want, have *catalog.Check) []step {
-	outputDue := d.sendOutputs && want.Output != have.Output
-	if sameStatus(want, have) && !outputDue && !d.mustRewrite(want.ID) {
+	if sameStatus(want, have) && !d.outputIsDue(want, have) && !d.mustRewrite(want.ID) {
 		return nil
 	}
 
 	row := *have
 	row.Status = want.Status
 	row.Condition = want.Condition
+	row.LateCause = want.LateCause
 	row.Output = want.Output
 
 	s := d.statusStep(&row)

@@ -40,8 +40,8 @@ type Config struct {
 	// RequirePaths returns an error while the operator keeps the way back to a release without checks that have only a
 	// path. Nil means never.
 	RequirePaths func() error
-	// StoresLate reports whether the servers store that a check is late. Nil means that they do.
-	StoresLate func() bool
+	// HasLevel reports whether the servers store what a level adds. Nil means that they do.
+	HasLevel func(level int) bool
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.
@@ -291,6 +291,9 @@ func (s *Store) publishCheck(node *catalog.Node, id string, c *check, now time.T
 	st := old.redefine(c, to, runs, checkRow(node.Name, &c.def, s.instances[c.def.ServiceID]), now)
 	if old == nil {
 		st = s.journal.resume(st, runs, now)
+	}
+	if st.row.IsMaintenance() {
+		st.row.Condition = c.maintenanceCondition()
 	}
 	if old == nil && catalog.IsTagCheck(id) {
 		st.role = st.role.started(st.row.Status, s.copyIndex())

@@ -87,6 +87,7 @@ type Syncer struct {
 	reported       reportedRules
 	doubt          doubt
 	// flushed is when output-only changes were last sent.
+	lastPass        time.Time // the start of the last one that got through
 	flushed         time.Time
 	outputsDeferred bool // some outputs wait for the next flush
 	pacer           pacer

@@ -22,7 +22,7 @@ type ServiceCensus struct {
 	health.Census
 	// EndlessMaintenance counts the instances that have maintenance of their own without an end. Holds do not count.
 	EndlessMaintenance int
-	// Troubled is false if every instance passes, is prompt, and has an agent that reports.
+	// Troubled is false if every instance passes, is sound, and has an agent that reports.
 	Troubled bool
 }
 
@@ -37,7 +37,7 @@ func (s *Snapshot) Census() Census {
 	var groups []health.Group
 	var checks []*catalog.Check
 	finishService := func() {
-		if slices.ContainsFunc(groups, func(g health.Group) bool { return g.Late }) {
+		if slices.ContainsFunc(groups, func(g health.Group) bool { return g.Late() }) {
 			groups = tablesOf(s).groupsOf(service.Service) // the rule for late instances reads the priorities of all
 		}
 		if len(groups) > 0 {

@@ -43,19 +43,21 @@ func (t *tx) withStorableConditions(cmd command.Command) command.Command {
 	return cmd
 }
 
-// setCondition changes only the condition of a check. It moves no index, because followers of older releases see no
-// change and must keep the same indexes. It wakes the node's watchers, so that aliases follow. For lateness it
-// wakes those of the service too, so that cached DNS answers end.
-func (t *tx) setCondition(old *catalog.Check, is catalog.Condition) {
-	if old.Condition == is {
+// setCondition gives a check only the condition and the cause of its new version. It moves no index, because followers
+// of older releases see no change and must keep the same indexes. It wakes the node's watchers, so that aliases follow.
+// For a new grade it wakes those of the service too, so that cached DNS answers end.
+func (t *tx) setCondition(old, next *catalog.Check) {
+	if old.Condition == next.Condition && old.LateCause == next.LateCause {
 		return
 	}
+
 	c := *old
-	c.Condition = is
+	c.Condition = next.Condition
+	c.LateCause = next.LateCause
 	put(t, &t.checks, &c)
 	t.noteHealth(&c)
 	t.notify(watchResource(resNode(c.Node)))
-	if health.IsLate(old) != health.IsLate(&c) {
+	if health.GradeOf(old) != health.GradeOf(&c) {
 		t.notify(watchResource(resService(c.ServiceName)))
 	}
 	t.endSessionsOfFailed(&c)

@@ -25,7 +25,7 @@ func (r *rowType[T]) countFields(h *hasher, sums *rowSums, row *T, sign uint64) 
 	}
 	holders := r.audienceOf(row)
 	oldest := levels.At(catalog.LevelDigests, row)
-	if oldest != row {
+	if oldest != row && levels.At(catalog.LevelFields-1, row) != row { // most rows have no such field
 		for level := catalog.LevelFields; level <= levels.Newest[T](); level++ {
 			added := r.hashOf(h, levels.At(level, row)) - r.hashOf(h, levels.At(level-1, row))
 			sums.hashes[max(holders, audience(level))] += sign * added

@@ -168,7 +168,7 @@ func (t *tx) putCheck(c *catalog.Check) {
 	c.CreateIndex, c.ModifyIndex = t.index, t.index
 	if old != nil {
 		if c.SameAs(old) {
-			t.setCondition(old, c.Condition)
+			t.setCondition(old, c)
 			return
 		}
 		c.CreateIndex = old.CreateIndex
@@ -213,7 +213,10 @@ func applySetStatus(t *tx, c *command.SetStatus) (command.Result, error) {
 		return command.Result{}, ErrHoldCheck(old.ID)
 	}
 	k := *old
-	k.Status, k.Condition, k.Output = c.Status, c.Condition, c.Output
+	k.Status = c.Status
+	k.Condition = c.Condition
+	k.LateCause = c.LateCause
+	k.Output = c.Output
 	t.putCheck(&k)
 	return command.Result{OK: true}, nil
 }

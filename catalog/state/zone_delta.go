@@ -170,7 +170,7 @@ func (s dnsView) sameRecords(o dnsView, settings *catalog.ZoneSettings) bool {
 	if a == nil || b == nil {
 		return a == b && s.notCritical == o.notCritical && (!s.notCritical || catalog.EqualFold(s.claims.Name, o.claims.Name))
 	}
-	if s.serverRank != o.serverRank || s.health.Late != o.health.Late {
+	if s.serverRank != o.serverRank || s.health.Grade != o.health.Grade {
 		return false
 	}
 	// With only_passing, a server in warning is still in the NS records, but not in the answers for its service.

@@ -182,7 +182,7 @@ func (c *serviceChange) describeMove(was, is health.Verdict) string {
 	case was == health.NotReporting:
 		return "too few other instances report"
 	case was == health.Overdue && is.In():
-		return "late, but too few other instances can take over"
+		return "slow or flaky, but too few other instances can take over"
 	case is == health.Critical:
 		return "another instance is healthy"
 	}

@@ -73,7 +73,8 @@ func (s subject) state() api.HistoryState {
 	is := s.health()
 	state := api.HistoryState{
 		Status: string(is.Status), Why: describeCheck(s.cause()), Registration: at,
-		Agent: string(is.Agent), WhenAllCritical: string(is.WhenAllCritical), Failed: is.Failed, Late: is.Late,
+		Agent: string(is.Agent), WhenAllCritical: string(is.WhenAllCritical), Failed: is.Failed,
+		Late: is.Late(), Flaky: is.Grade == health.Flaky,
 	}
 	if s.instance != nil && is.Priority != catalog.DefaultPriority {
 		state.Priority = new(is.Priority)
@@ -84,11 +85,18 @@ func (s subject) state() api.HistoryState {
 // healthOf is the inverse of [subject.state], as far as verdicts need it.
 func healthOf(s *api.HistoryState) health.Instance {
 	is := health.Instance{
-		Status: catalog.Status(s.Status), Agent: catalog.Condition(s.Agent), Late: s.Late, Priority: catalog.DefaultPriority,
+		Status: catalog.Status(s.Status), Agent: catalog.Condition(s.Agent), Priority: catalog.DefaultPriority,
 		WhenAllCritical: catalog.AllCritical(s.WhenAllCritical), Failed: s.Failed,
 	}
 	if s.Priority != nil {
 		is.Priority = *s.Priority
+	}
+
+	switch {
+	case s.Flaky:
+		is.Grade = health.Flaky
+	case s.Late:
+		is.Grade = health.Slow
 	}
 	return is
 }
@@ -303,10 +311,10 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 		e.Detail = join(e.Detail, agentTexts[catalog.Condition(is.Agent)])
 	}
 	switch {
-	case is.Late && !from.Late:
-		e.Detail = join(e.Detail, "late: "+health.DescribeLate(now.checks))
+	case is.Late && (!from.Late || is.Flaky != from.Flaky):
+		e.Detail = join(e.Detail, health.WorstCause(now.checks).Describe())
 	case from.Late && !is.Late && e.Detail == "":
-		e.Detail = "no longer late"
+		e.Detail = "no longer slow or flaky"
 	}
 	if e.Detail+edits == "" {
 		return e, false

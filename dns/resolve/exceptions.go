@@ -54,8 +54,8 @@ func (l *lookup) exceptionsOf(name string) (all []Exception) {
 	service := l.surveyHealth(entries, facts, health.Settings{OnlyPassing: l.cfg.OnlyPassing})
 	for n, e := range entries {
 		verdict := service.Decide(facts[n].Instance)
-		if why := whyExceptional(e.Checks, facts[n].Late, verdict); why != "" {
-			all = append(all, Exception{Instance: e.Instance, In: verdict.In(), Late: facts[n].Late, Why: why})
+		if why := whyExceptional(e.Checks, facts[n].Late(), verdict); why != "" {
+			all = append(all, Exception{Instance: e.Instance, In: verdict.In(), Late: facts[n].Late(), Why: why})
 		}
 	}
 	return all
@@ -67,7 +67,7 @@ func whyExceptional(checks []*catalog.Check, late bool, verdict health.Verdict) 
 	case verdict.Kept(), verdict == health.NotPassing, verdict == health.NotReporting:
 		return verdict.Describe()
 	case late:
-		return "late: " + health.DescribeLate(checks)
+		return health.WorstCause(checks).Describe()
 	}
 
 	failing := slices.DeleteFunc(slices.Clone(checks), func(c *catalog.Check) bool { return c.Status.Healthy() })

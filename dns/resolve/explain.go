@@ -279,7 +279,7 @@ func (s *Step) considerEntry(e *catalog.Entry, is health.Instance, v health.Verd
 	if s == nil {
 		return nil
 	}
-	c := Considered{Node: e.Node, Instance: e.Instance, Checks: e.Checks, Status: is.Status, Health: v, Late: is.Late}
+	c := Considered{Node: e.Node, Instance: e.Instance, Checks: e.Checks, Status: is.Status, Health: v, Late: is.Late()}
 	if !v.In() {
 		c.Verdict = Verdict(v)
 	}

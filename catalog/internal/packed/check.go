@@ -16,7 +16,7 @@ func PackCheck(c *catalog.Check) *Row[catalog.Check] {
 	for _, text := range [...]string{c.Node, c.ID, c.ServiceID, c.ServiceName, string(c.Status), string(c.Condition)} {
 		w.Text(text)
 	}
-	for _, text := range [...]string{c.Type, c.Interval, c.Timeout, c.Notes} {
+	for _, text := range [...]string{string(c.LateCause), c.Type, c.Interval, c.Timeout, c.Notes} {
 		w.Text(text)
 	}
 	w.Prose(c.Name)
@@ -36,7 +36,8 @@ func UnpackCheck(row *Row[catalog.Check]) *catalog.Check {
 	r := row.Read()
 	c := &catalog.Check{
 		Node: r.Text(), ID: r.Text(), ServiceID: r.Text(), ServiceName: r.Text(), Status: catalog.Status(r.Text()),
-		Condition: catalog.Condition(r.Text()), Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(),
+		Condition: catalog.Condition(r.Text()), LateCause: catalog.LateCause(r.Text()),
+		Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(),
 		Name: r.Prose(), Output: r.Prose(), ServiceTags: r.Texts(),
 	}
 	c.ModifyIndex = r.Uint()
@@ -67,6 +68,7 @@ func UnpackHealth(row *Row[catalog.Check], c *catalog.Check) {
 	r.SkipText() // ServiceName
 	c.Status = catalog.Status(r.Text())
 	c.Condition = catalog.Condition(r.Text())
+	c.LateCause = catalog.LateCause(r.Text())
 	r.SkipTexts(3) // Type, Interval, Timeout
 	c.Notes, c.Output = r.Text(), ""
 	if c.ID == catalog.SerfHealth {

@@ -94,6 +94,8 @@ func ReadCheck(r *Reader, c *catalog.Check) {
 			c.Status = catalog.Status(r.Text())
 		case "Condition":
 			c.Condition = catalog.Condition(r.Text())
+		case "LateCause":
+			c.LateCause = catalog.LateCause(r.Text())
 		case "Notes":
 			c.Notes = r.Text()
 		case "Output":
@@ -195,6 +197,7 @@ func WriteCheck(w *Writer, c *catalog.Check) {
 	w.Text("Name", c.Name)
 	w.Text("Status", string(c.Status))
 	w.OptionalText("Condition", string(c.Condition))
+	w.OptionalText("LateCause", string(c.LateCause))
 	w.OptionalText("Notes", c.Notes)
 	w.OptionalText("Output", c.Output)
 	w.OptionalText("ServiceID", c.ServiceID)

@@ -118,7 +118,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		RequireTagRules:   a.node.RequireTagRules,
 		CopyIndex:         a.node.LoadedIndex,
 		RequirePaths:      a.node.RequirePaths,
-		StoresLate:        a.node.StoresLate,
+		HasLevel:          a.node.HasLevel,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

@@ -12,7 +12,6 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -107,7 +106,7 @@ func outputSummary(k *api.CheckStanding) string {
 	const width = 100
 
 	if k.Late {
-		return "late: " + health.LateCause(k.LateCause).Describe()
+		return catalog.LateCause(k.LateCause).Describe()
 	}
 	if catalog.Strain(k.Strain) == catalog.StrainRateLimited {
 		return "429 Too Many Requests: exempt the path from the rate limit, or set an interval"

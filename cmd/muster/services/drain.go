@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/muster/console"
@@ -109,14 +110,14 @@ func (s *commandSet) drain(c *cli.Context) error {
 // drainHasEnded reports whether an instance is registered, and is out of maintenance or only waits for its probes. An
 // empty ID means the node.
 func drainHasEnded(ctx context.Context, agent *client.Client, serviceID string) (bool, error) {
-	checks, err := agent.AgentChecks(ctx, client.Query{})
+	checks, err := agent.AgentStandings(ctx, "")
 	if err != nil {
 		return false, err
 	}
 
-	for id, check := range checks {
-		if check.ServiceID == serviceID && catalog.OriginOfCheck(id, serviceID) == catalog.FromMaintenance {
-			return check.Notes == catalog.DrainOverNotes, nil
+	for _, check := range checks {
+		if check.ServiceID == serviceID && catalog.OriginOfCheck(check.CheckID, serviceID) == catalog.FromMaintenance {
+			return isDrainOver(&check), nil
 		}
 	}
 	if serviceID == "" {
@@ -126,4 +127,12 @@ func drainHasEnded(ctx context.Context, agent *client.Client, serviceID string) 
 	instances, err := agent.AgentServices(ctx, client.Query{})
 	_, registered := instances[serviceID]
 	return registered, err
+}
+
+// isDrainOver reports whether a maintenance check only waits for probes. An agent of 0.5.0 says that only in its notes.
+func isDrainOver(maintenance *api.CheckStanding) bool {
+	if maintenance.DrainOver == nil {
+		return maintenance.Notes == catalog.DrainOverNotes
+	}
+	return *maintenance.DrainOver
 }

@@ -10,7 +10,8 @@ import (
 func TestDrain(t *testing.T) {
 	const node, web = "PUT /v1/agent/drain?reason=draining", "PUT /v1/agent/drain?reason=update&service=web"
 	const leave, checks, back = "PUT /v1/agent/leave", "GET /v1/agent/checks", "PUT /v1/agent/maintenance?enable=false"
-	const drained = `200 {"_node_maintenance": {}, "_service_maintenance:web": {"ServiceID": "web"}}`
+	const standing = checks + "/standing"
+	const drained = `200 [{"CheckID": "_node_maintenance"}, {"CheckID": "_service_maintenance:web", "ServiceID": "web"}]`
 	const refusal = "409 the other servers could not elect a leader"
 	for _, e := range []consoletest.Example{
 		{Args: "drain", Responses: map[string]string{checks: "200 {}", node: `200 {"Wait":"1ms"}`, leave: "200 "}, Requests: checks + "\n" + node + "\n" + leave,
@@ -22,11 +23,11 @@ func TestDrain(t *testing.T) {
 		{Args: "drain", Responses: map[string]string{checks: `200 {"_node_maintenance": {}}`, node: `200 {"Wait":"1ms"}`, leave: refusal},
 			Requests: checks + "\n" + node + "\n" + leave, Code: 1, Stderr: "could not elect a leader",
 			Stdout: "The node is out of DNS answers, waiting 1ms for cached answers to expire\n"},
-		{Args: "drain -stay -wait 2ms", Responses: map[string]string{node: `200 {"Wait":"1h"}`, checks: drained},
-			Requests: node + "\n" + checks,
+		{Args: "drain -stay -wait 2ms", Responses: map[string]string{node: `200 {"Wait":"1h"}`, standing: drained},
+			Requests: node + "\n" + standing,
 			Stdout:   "The node is out of DNS answers, waiting 2ms for cached answers to expire\nThe node is drained\n"},
-		{Args: "drain -service web -reason update", Responses: map[string]string{web: `200 {"Wait":"1ms"}`, checks: drained},
-			Requests: web + "\n" + checks,
+		{Args: "drain -service web -reason update", Responses: map[string]string{web: `200 {"Wait":"1ms"}`, standing: drained},
+			Requests: web + "\n" + standing,
 			Stdout:   "Service \"web\" is out of DNS answers, waiting 1ms for cached answers to expire\nService \"web\" is drained\n"},
 		{Args: "drain -service web -reason update", Responses: map[string]string{web: `404 this agent has no service with id "web"`}, Requests: web, Code: 1, Stderr: "no service"},
 		{Args: "drain -stay", Responses: map[string]string{node: `200 {"Wait":"soon"}`}, Requests: node, Code: 1, Stderr: "a wait of"},
@@ -41,11 +42,12 @@ func TestADrainThatEndsEarly(t *testing.T) {
 	const (
 		node      = "PUT /v1/agent/drain?reason=draining"
 		web       = node + "&service=web"
-		checks    = "GET /v1/agent/checks"
+		checks    = "GET /v1/agent/checks/standing"
 		instances = "GET /v1/agent/services"
 
 		started = `200 {"Wait":"1ms"}`
-		over    = `200 {"_service_maintenance:web": {"ServiceID": "web", "Notes": "` + catalog.DrainOverNotes + `"}}`
+		row     = `200 [{"CheckID": "_service_maintenance:web", "ServiceID": "web", `
+		notes   = `"Notes": "` + catalog.DrainOverNotes + `"`
 		waiting = " is out of DNS answers, waiting 1ms for cached answers to expire\n"
 		success = `Service "web"` + waiting + "Service \"web\" is drained\n"
 	)
@@ -53,22 +55,32 @@ func TestADrainThatEndsEarly(t *testing.T) {
 	for name, e := range map[string]consoletest.Example{
 		"the node is back": {
 			Args: "drain -stay", Requests: node + "\n" + checks,
-			Responses: map[string]string{node: started, checks: "200 {}"},
+			Responses: map[string]string{node: started, checks: "200 []"},
 			Code:      1, Stdout: "The node" + waiting, Stderr: "drain again",
 		},
 		"the instance is back": {
 			Args: "drain -service web", Requests: web + "\n" + checks + "\n" + instances,
-			Responses: map[string]string{web: started, checks: "200 {}", instances: `200 {"web": {}}`},
+			Responses: map[string]string{web: started, checks: "200 []", instances: `200 {"web": {}}`},
 			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
 		},
 		"the instance returns with its next probe": {
 			Args: "drain -service web", Requests: web + "\n" + checks,
-			Responses: map[string]string{web: started, checks: over},
+			Responses: map[string]string{web: started, checks: row + `"DrainOver": true}]`},
 			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
+		},
+		"an agent of 0.5.0 says that in the notes": {
+			Args: "drain -service web", Requests: web + "\n" + checks,
+			Responses: map[string]string{web: started, checks: row + notes + "}]"},
+			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
+		},
+		"the notes of a current agent decide nothing": {
+			Args: "drain -service web", Requests: web + "\n" + checks,
+			Responses: map[string]string{web: started, checks: row + notes + `, "DrainOver": false}]`},
+			Stdout:    success,
 		},
 		"the instance has deregistered": {
 			Args: "drain -service web", Requests: web + "\n" + checks + "\n" + instances,
-			Responses: map[string]string{web: started, checks: "200 {}", instances: "200 {}"},
+			Responses: map[string]string{web: started, checks: "200 []", instances: "200 {}"},
 			Stdout:    success,
 		},
 		"the agent cannot say": {

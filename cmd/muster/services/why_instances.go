@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 )
 
@@ -157,10 +157,10 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 
 // printLateness says why a check is late, and what ends that.
 func printLateness(w io.Writer, check *api.ExplainedCheck) {
-	switch health.LateCause(check.LateCause) {
-	case health.Slow:
+	switch catalog.LateCause(check.LateCause) {
+	case catalog.Slow:
 		fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
-	case health.Relapse:
+	case catalog.Flaky:
 		fmt.Fprintln(w, "    It has failed, passed and failed again. This ends when three probes in a row pass.")
 		for _, line := range firstLines(check.Output) {
 			fmt.Fprintf(w, "    %s\n", line)

@@ -11,8 +11,8 @@ import (
 func TestWhyTellsARelapseFromSlowness(t *testing.T) {
 	for _, c := range []struct{ name, cause, output, want string }{
 		{"slowness", "slow", "200 OK", "much longer than usual"},
-		{"a relapse", "relapse", health.RelapseOutput("503"), "failed, passed and failed again"},
-		{"its last error", "relapse", health.RelapseOutput("503"), "The last error:\n    503\n"},
+		{"a relapse", "relapse", health.FlakyOutput("503"), "failed, passed and failed again"},
+		{"its last error", "relapse", health.FlakyOutput("503"), "The last error:\n    503\n"},
 		{"an agent without output, or of 0.4.0", "", "", "slow, or some of them fail"},
 	} {
 		check := api.ExplainedCheck{Late: true, LateCause: c.cause, Output: c.output}

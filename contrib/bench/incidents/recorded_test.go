@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"muster/catalog"
 	"muster/catalog/health"
 )
 

@@ -39,9 +39,11 @@ func TestTables(t *testing.T) {
 		}
 	}
 
-	fmt.Fprintln(out, "goal\tmuster\tat most")
+	fmt.Fprintln(out, "goal\tmuster\tat most\tbelow level 9")
 	for _, g := range goals {
-		printRow(out, g.name, g.mean(t, *tableSeed, *tableSize, Muster{}.Play), g.atMost)
+		current := g.mean(t, *tableSeed, *tableSize, Muster{}.Play)
+		older := g.mean(t, *tableSeed, *tableSize, Muster{BelowLevel9: true}.Play)
+		printRow(out, g.name, current, g.atMost, older)
 	}
 }
 

@@ -257,6 +257,9 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain), LastProbe: &api.LastProbe{},
 		Awaited: s.Awaited,
 	}
+	if c.Origin() == catalog.FromMaintenance {
+		out.DrainOver = new(c.Condition == health.DrainOver)
+	}
 	if p := s.LastProbe; p.Result != "" {
 		out.LastProbe = &api.LastProbe{Started: p.Started, Age: max(0, now.Sub(p.Started)).String(), Result: string(p.Result)}
 	}

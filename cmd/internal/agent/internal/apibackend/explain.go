@@ -132,9 +132,9 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	}
 	switch {
 	case c.Late && out.In:
-		out.Why = "late: " + health.DescribeLate(c.Checks) + ", but too few others are known to do better"
+		out.Why = health.WorstCause(c.Checks).Describe() + ", but too few others are known to do better"
 	case out.Verdict == string(health.Overdue):
-		out.Why = "late: " + health.DescribeLate(c.Checks) + ", and enough others can take over"
+		out.Why = health.WorstCause(c.Checks).Describe() + ", and enough others can take over"
 	}
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
@@ -194,6 +194,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	out.Uncommitted = health.FromOverlay(c)
 	out.Late = health.IsLate(c)
 	out.LateCause = string(health.CauseOfLate(c))
+	out.DrainOver = c.Condition == health.DrainOver
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {

@@ -28,13 +28,13 @@ func (n *Node) RequireTagRules() error {
 	return n.requireNotKeptBelow(catalog.LevelTagRules, "tag_rules need")
 }
 
-// StoresLate reports whether the cluster has, or is about to get, the level at which checks can be late.
-func (n *Node) StoresLate() bool {
-	if kept := n.KeptLevel(); kept != 0 && kept < catalog.LevelLate {
+// HasLevel reports whether the cluster has a level, or is about to get it.
+func (n *Node) HasLevel(level int) bool {
+	if kept := n.KeptLevel(); kept != 0 && kept < level {
 		return false
 	}
 
-	return len(n.serversBelow(catalog.LevelLate)) == 0
+	return len(n.serversBelow(level)) == 0
 }
 
 func (n *Node) serversBelow(level int) []string {

@@ -15,8 +15,8 @@ import (
 
 // changesOf runs an HTTP check for a time. It returns each change of its status or condition, as "SECONDS:WHAT".
 //
-// replies has a word for each probe, and the last one repeats. A word is "ok", "503", "refused", the time that a success
-// takes, or that of an error, as in "503@1s". "3*ok" stands for three words.
+// replies has a word for each probe, and the last one repeats. A word is "ok", "503", "refused", "reset", the time
+// that a success takes, or that of an error, as in "503@1s". "3*ok" stands for three words.
 func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts time.Duration) (changes string, probes int) {
 	var words []string
 	for word := range strings.FieldsSeq(replies) {
@@ -33,8 +33,8 @@ func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts 
 	reply := func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		word := words[min(probes, len(words)-1)]
 		probes++
-		if word == "refused" {
-			return Result{Status: catalog.Critical, Output: word, Unanswered: true}
+		if word == "refused" || word == "reset" {
+			return Result{Status: catalog.Critical, Output: word, Unanswered: true, Refused: word == "refused"}
 		}
 		if code, delay, _ := strings.Cut(word, "@"); code == "503" {
 			takes, _ := time.ParseDuration(delay)
@@ -63,8 +63,8 @@ func changesOf(t *testing.T, def catalog.CheckDefinition, replies string, lasts 
 			if report.condition != "" {
 				is = string(report.condition)
 			}
-			if report.condition == health.Late && report.output == health.RelapseOutput("503") {
-				is = "relapse"
+			if report.condition == health.Late {
+				is = report.cause.Word()
 			}
 			if is != last {
 				changes += fmt.Sprintf(" %v:%s", float64(report.seen.Sub(began).Milliseconds())/1000, is)
@@ -83,51 +83,74 @@ func TestFastCheck(t *testing.T) {
 		replies, want string
 	}{
 		{"one error changes nothing", def{}, "3*ok 503 ok", ""},
-		{"a second one is critical", def{}, "3*ok 2*503 ok", "3.1:unconfirmed 3.25:passing"},
-		{"errors of 200 ms take two probes", def{}, "3*ok 2*503@200ms ok", "3.4:unconfirmed 3.4:passing"},
-		{"a slower one counts at once", def{}, "3*ok 503@210ms ok", "3.21:unconfirmed 3.25:passing"},
-		{"so does a closed port", def{}, "3*ok refused ok", "3:unconfirmed 3.25:passing"},
-		{"an error before a hang is late", def{}, "3*ok 503 5s ok", "4.35:late 8.1:passing"},
+		{"nor does one reset", def{}, "3*ok reset ok", ""},
+		{"nor one refusal that the watch does not see", def{}, "3*ok refused ok", ""},
+		{"a second failure is critical, until the next regular probe", def{}, "3*ok 2*503 ok", "3.15:unconfirmed 4:passing"},
+		{"whatever their kinds", def{}, "3*ok reset 503 ok", "3.15:unconfirmed 4:passing"},
+		{"errors of 200 ms take two probes", def{}, "3*ok 2*503@200ms ok", "3.4:unconfirmed 4:passing"},
+		{"a slower one counts at once", def{}, "3*ok 503@210ms ok", "3.21:unconfirmed 4:passing"},
+		{"an error before a hang is slow", def{}, "3*ok 503 5s ok", "4.4:slow 8.15:passing"},
 
-		{"errors for 5 s are not confirmed", def{}, "3*ok 22*503 ok", "3.1:unconfirmed 8.25:passing"},
-		{"longer ones are", def{}, "3*ok 23*503 ok", "3.1:unconfirmed 8.25:critical 9.25:passing"},
-		{"a closed port is confirmed after 2 s", def{}, "3*ok refused", "3:unconfirmed 5:critical"},
-		{"also after errors", def{}, "3*ok 13*503 refused", "3.1:unconfirmed 6:critical"},
-		{"a slow reply confirms no error", def{}, "3*ok 2*503 7s ok", "3.1:unconfirmed 10.25:passing"},
-		{"a hang does", def{}, "3*ok 2*503 1h", "3.1:unconfirmed 13.25:critical"},
+		{"errors for 5 s are not confirmed", def{}, "3*ok 7*503 ok", "3.15:unconfirmed 9:passing"},
+		{"longer ones are", def{}, "3*ok 8*503 ok", "3.15:unconfirmed 9:critical 10:passing"},
+		{"a closed port is confirmed after 2 s", def{}, "3*ok refused", "3.15:unconfirmed 6:critical"},
+		{"so are resets", def{}, "3*ok reset", "3.15:unconfirmed 6:critical"},
+		{"also after errors", def{}, "3*ok 4*503 refused", "3.15:unconfirmed 6:critical"},
+		{"a slow reply confirms no error", def{}, "3*ok 2*503 7s ok", "3.15:unconfirmed 11:slow 11:passing"},
+		{"a hang does", def{}, "3*ok 2*503 1h", "3.15:unconfirmed 14:critical"},
 
-		{"a relapse lasts until three regular probes pass", def{}, "3*ok 503 ok 503 ok", "4.1:relapse 7:passing"},
-		{"an error after two of them is one", def{}, "3*ok 503 3*ok 503 ok", "6.1:relapse 9:passing"},
-		{"an error after three is not", def{}, "3*ok 503 4*ok 503 ok", ""},
-		{"each error prolongs it", def{}, "3*ok 503 ok 503 3*ok 503 ok", "4.1:relapse 10:passing"},
-		{"it gets no quick retries", def{}, "3*ok 503 ok 2*503 ok", "4.1:unconfirmed 5:relapse 7:passing"},
-		{"its lasting errors are confirmed", def{}, "3*ok 503 ok 503", "4.1:unconfirmed 10:critical"},
-		{"a restart ends it", def{}, "3*ok 503 ok 503 ok refused 503 ok", "4.1:relapse 5:unconfirmed 5.5:passing"},
-		{"a hang may follow it", def{}, "3*ok 503 ok 503 ok 1h", "4.1:relapse 15:unconfirmed 17.25:critical"},
+		{"failures that return are flaky, until six probes pass", def{}, "3*ok 2*503 ok 2*503 ok",
+			"3.15:unconfirmed 4:passing 5.15:unconfirmed 6:flaky 11:passing"},
+		{"resets count too", def{}, "3*ok 2*reset ok 2*reset ok", "3.15:unconfirmed 4:passing 5.15:unconfirmed 6:flaky 11:passing"},
+		{"so do failures that a second probe has not confirmed", def{}, "3*ok 503 ok 503 ok 503 ok 503 ok 503 ok", "7.15:flaky 12:passing"},
+		{"four of them are too few", def{}, "3*ok 503 ok 503 ok 503 ok 503 ok", ""},
+		{"so is one probe in three", def{}, "3*ok" + strings.Repeat(" 503 2*ok", 50), ""},
+		{"one outage is not flaky, however long", def{}, "3*ok 30*503 ok", "3.15:unconfirmed 9:critical 32:passing"},
+		{"a failure soon after it is", def{}, "3*ok 4*503 ok 503 ok", "3.15:unconfirmed 6:passing 7.15:flaky 12:passing"},
+		{"each failure prolongs that", def{}, "3*ok 4*503 ok 503 5*ok 503 ok", "3.15:unconfirmed 6:passing 7.15:flaky 14:passing"},
+		{"lasting errors of a flaky instance are confirmed", def{}, "3*ok 4*503 ok 503 ok 503",
+			"3.15:unconfirmed 6:passing 7.15:flaky 8.15:unconfirmed 14:critical"},
+		{"a hang makes it slow", def{}, "3*ok 4*503 ok 503 ok 3s ok", "3.15:unconfirmed 6:passing 7.15:flaky 9.25:slow 11:flaky 15:passing"},
 
 		{"a threshold comes before the 2 s", def{FailuresBeforeCritical: 2}, "3*ok 503", "4:unconfirmed 6:critical"},
-		{"and knows no relapse", def{FailuresBeforeCritical: 2}, "3*ok 503 ok 503 ok", ""},
+		{"and is never flaky", def{FailuresBeforeCritical: 2}, "3*ok" + strings.Repeat(" 503 ok", 20), ""},
+		{"its failures get four probes a second", def{FailuresBeforeCritical: 2}, "3*ok 3*503 ok", "4:unconfirmed 4.5:passing"},
+		{"and below it they end no slowness", def{FailuresBeforeCritical: 2}, "3*ok 3s 503 ok", "4.25:slow 7:passing"},
 		{"with flap_limit, the first error counts", def{FlapLimit: 4}, "3*ok 503", "3:unconfirmed 5:critical"},
 		{"also with success_before_passing", def{SuccessBeforePassing: 2}, "3*ok 503", "3:unconfirmed 5:critical"},
 
-		{"a hang is late until the timeout", def{}, "3*ok 1h", "4.25:late 13:unconfirmed 15.25:critical"},
-		{"or until its own timeout", def{Timeout: 3 * time.Second}, "3*ok 1h", "4.25:late 6:unconfirmed 8.25:critical"},
-		{"a prompt reply ends the lateness", def{}, "3*ok 4s ok", "4.25:late 7:passing"},
-		{"a slow one does not", def{}, "9*ok 3*5s ok", "10.25:late 24:passing"},
-		{"a lost SYN is not late", def{}, "3*ok 1.05s ok", ""},
+		{"a hang is slow until the timeout", def{}, "3*ok 1h", "4.25:slow 13:unconfirmed 15.25:critical"},
+		{"or until its own timeout", def{Timeout: 3 * time.Second}, "3*ok 1h", "4.25:slow 6:unconfirmed 8.25:critical"},
+		{"a prompt reply ends the slowness", def{}, "3*ok 4s ok", "4.25:slow 7:passing"},
+		{"a slow one does not", def{}, "9*ok 3*5s ok", "10.25:slow 24:passing"},
+		{"a lost SYN is not slow", def{}, "3*ok 1.05s ok", ""},
 		{"nor is an endpoint that always takes 2 s", def{}, "2s", ""},
-		{"until it takes twice as long", def{}, "3*2s 5s 2s", "10:late 13:passing"},
-		{"a slow start sets no pace", def{}, "8s 2*ok 4s ok", "11.25:late 14:passing"},
-		{"a lasting change does, after ten minutes", def{}, "40*ok 2s", "41.25:late 674:passing"},
-		{"failed probes never do", def{}, "3*ok 40*503@1s ok 1.6s ok", "4:unconfirmed 9:critical 43:passing 45.25:late 45.6:passing"},
-		{"nor does a slow success that ends a failure", def{}, "ok refused 2s refused 2s 2s ok",
-			"1:unconfirmed 3.25:passing 3.25:unconfirmed 5.5:passing 6.75:late 7.5:passing"},
-		{"each lateness ends with a prompt reply", def{}, "3*ok 2s ok 2s ok", "4.25:late 5:passing 7.25:late 8:passing"},
+		{"until it takes twice as long", def{}, "3*2s 5s 2s", "10:slow 13:passing"},
+		{"a slow start sets no pace", def{}, "8s 2*ok 4s ok", "11.25:slow 14:passing"},
+		{"a lasting change does, after ten minutes", def{}, "40*ok 2s", "41.25:slow 642:passing"},
+		{"failed probes never do", def{}, "3*ok 40*503@1s ok 1.6s ok", "4:unconfirmed 9:critical 43:passing 45.25:slow 45.6:passing"},
+		{"each slowness ends with a prompt reply", def{}, "3*ok 2s ok 2s ok", "4.25:slow 5:passing 7.25:slow 8:passing"},
 
-		{"a check with an interval is never late", def{Interval: time.Second, Timeout: 10 * time.Second}, "3*ok 1h", "13:critical"},
+		{"after a restart, a slower pace is usual within 20 s", def{}, "40*ok 2*refused 2s", "40.15:unconfirmed 43:slow 59:passing"},
+		{"also behind a proxy that resets", def{}, "40*ok 2*reset 2s", "40.15:unconfirmed 43:slow 59:passing"},
+		{"and after errors at its start", def{}, "40*ok 2*refused 2*503 2s", "40.15:unconfirmed 45:slow 61:passing"},
+		{"but not once the new program has been prompt", def{}, "40*ok 2*refused ok 2s", "40.15:unconfirmed 41:passing 43.25:slow 644:passing"},
+		{"errors are no restart", def{}, "40*ok 2*503 2s", "40.15:unconfirmed 43:slow 643:passing"},
+		{"nor is one reset", def{}, "40*ok reset 2s", "41.4:slow 642.15:passing"},
+		{"nor is a probe that was cut short", def{}, "40*ok 2*1h 2s", "41.25:slow 50:unconfirmed 52.25:critical 54.25:slow 654.25:passing"},
+
+		{"a check with an interval is never slow", def{Interval: time.Second, Timeout: 10 * time.Second}, "3*ok 1h", "13:critical"},
 	} {
 		if got, _ := changesOf(t, c.def, c.replies, 15*time.Minute); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAFailingFastCheckProbesOnceASecond(t *testing.T) {
+	for _, replies := range []string{"503", "refused"} {
+		if _, probes := changesOf(t, catalog.CheckDefinition{}, replies, 9500*time.Millisecond); probes != 11 {
+			t.Errorf("%s for 10 s gets %d probes, want 10 and a second one", replies, probes)
 		}
 	}
 }
@@ -224,7 +247,7 @@ func TestFastCheckAcrossARestart(t *testing.T) {
 		want          catalog.Condition // of a passing check
 	}{
 		{"a slow reply confirms no error", scripted("PPCCCCC"), takes(time.Second), ""},
-		{"a hang is late", takes(0), takes(time.Hour), health.Late},
+		{"a hang is slow", takes(0), takes(time.Hour), health.Late},
 		{"an endpoint that always takes 2 s is not", takes(2 * time.Second), takes(2 * time.Second), ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
