@@ -110,7 +110,7 @@ func TestFastCheck(t *testing.T) {
 		{"each failure prolongs that", def{}, "3*ok 4*503 ok 503 5*ok 503 ok", "3.15:unconfirmed 6:passing 7.15:flaky 14:passing"},
 		{"lasting errors of a flaky instance are confirmed", def{}, "3*ok 4*503 ok 503 ok 503",
 			"3.15:unconfirmed 6:passing 7.15:flaky 8.15:unconfirmed 14:critical"},
-		{"a hang makes it slow", def{}, "3*ok 4*503 ok 503 ok 3s ok", "3.15:unconfirmed 6:passing 7.15:flaky 9.25:slow 11:flaky 15:passing"},
+		{"a hang makes it slow", def{}, "3*ok 4*503 ok 503 ok 3s ok", "3.15:unconfirmed 6:passing 7.15:flaky 9.25:slow 11:flaky 14:passing"},
 
 		{"a threshold comes before the 2 s", def{FailuresBeforeCritical: 2}, "3*ok 503", "4:unconfirmed 6:critical"},
 		{"and is never flaky", def{FailuresBeforeCritical: 2}, "3*ok" + strings.Repeat(" 503 ok", 20), ""},
