@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # uses site.sh
-# cloud-init enrolls a host that boots before the servers are up. The host then reboots, and is created again.
+# cloud-init enrolls a host that boots before the servers are up. The host then shuts down and returns, and is created again.
 
 create_cloud1() {
   power_on cloud1 automation --ip "${address[cloud1]}" --mac-address 02:00:00:00:00:31 \
@@ -12,8 +12,14 @@ cloud1_serves() {
   on cloud1 test ! -e /root/muster-invitation || fail 'the invitation is still there'
   is active on cloud1 systemctl is-active muster-leave
 
-  on cloud1 systemd-run -q python3 -m http.server 8080 -d /packages/new
+  on cloud1 systemctl enable -q --now /tests/automation/web.service
   is "${address[web1]} ${address[cloud1]}" lookup server1 web
+}
+
+# shut_down_cloud1 SECONDS: fails unless the host powers off in that time. That ends a container, as if by SIGINT.
+shut_down_cloud1() {
+  on cloud1 systemctl --no-block poweroff || true # the shutdown may end the command
+  await_match "$1" 'the host is off' 'exited 130' podman inspect -f '{{.State.Status}} {{.State.ExitCode}}' cloud1
 }
 
 cloud1_status() { on server1 muster members | awk '$1 == "cloud1" {print $3}'; }
@@ -42,13 +48,28 @@ for host in server1 server2 server3; do on $host systemctl start --no-block must
 cloud1_serves
 on cloud1 cloud-init schema --system
 
-step 'the host leaves when it shuts down, and not when its agent restarts'
-on cloud1 systemctl restart muster muster-leave
-! on cloud1 journalctl -u muster-leave | has 'out of DNS' || fail 'a restart has drained the host'
+step 'at a shutdown, the instance leaves DNS, its service stops with working lookups, and the host leaves'
+shut_down_cloud1 60
+is left cloud1_status
+podman start cloud1 >/dev/null
+cloud1_serves
+is "${address[web1]} resolver=active" on cloud1 sort -u /var/log/web-stop
+! on cloud1 journalctl | has 'ordering cycle' || fail 'the units have an ordering cycle'
+
+step 'a restart of the agent or of the units changes nothing'
+on cloud1 systemctl restart muster muster-drain muster-leave
+! on cloud1 journalctl -u muster-drain | has 'is out of DNS' || fail 'a restart has drained the host'
 is alive cloud1_status
 
-podman stop -t 60 cloud1 >/dev/null
-is left cloud1_status
+step 'the host shuts down without its agent'
+on cloud1 systemctl stop muster
+shut_down_cloud1 30
+podman start cloud1 >/dev/null
+cloud1_serves
+
+step 'the host shuts down while it is cut off'
+on cloud1 ip link set eth0 down
+shut_down_cloud1 75
 podman start cloud1 >/dev/null
 cloud1_serves
 
