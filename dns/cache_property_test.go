@@ -196,7 +196,8 @@ func drawChange(t *rapid.T) command.Command {
 	case 1:
 		return &command.Deregister{Node: node, ServiceID: id}
 	case 2:
-		return &command.SetStatus{Node: node, CheckID: "c" + id, Status: drawStatus(t), Condition: drawLateness(t)}
+		c := drawOwnCheck(t)
+		return &command.SetStatus{Node: node, CheckID: "c" + id, Status: c.Status, Condition: c.Condition, LateCause: c.LateCause}
 	case 3:
 		if rapid.IntRange(0, 3).Draw(t, "whole node") == 0 {
 			return &command.Deregister{Node: node}

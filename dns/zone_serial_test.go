@@ -17,8 +17,14 @@ import (
 	"muster/dns/resolve"
 )
 
-func drawLateness(t *rapid.T) catalog.Condition {
-	return rapid.SampledFrom([]catalog.Condition{"", health.Late}).Draw(t, "lateness")
+// drawOwnCheck draws the check of an instance. A late one may lack its cause, as that of an agent of 0.5.0 does.
+func drawOwnCheck(t *rapid.T) *catalog.Check {
+	c := &catalog.Check{ID: "own", ServiceID: "i", Status: drawStatus(t)}
+	if rapid.Bool().Draw(t, "late") {
+		c.Condition = health.Late
+		c.LateCause = rapid.SampledFrom([]catalog.LateCause{catalog.Flaky, catalog.Slow, ""}).Draw(t, "cause")
+	}
+	return c
 }
 
 // drawHealthChange draws a change of one small service, with all that makes its instances depend on each other.
@@ -38,7 +44,7 @@ func drawHealthChange(t *rapid.T, s *state.Snapshot) command.Command {
 		}
 		fallthrough
 	case 3, 4, 5:
-		r.Checks = []*catalog.Check{{ID: "own", ServiceID: "i", Status: drawStatus(t), Condition: drawLateness(t)}}
+		r.Checks = []*catalog.Check{drawOwnCheck(t)}
 	case 6, 7:
 		is := rapid.SampledFrom([]catalog.Condition{health.Alive, health.Announcing, health.LostLock, health.Unheard, health.Dead}).Draw(t, "condition")
 		r.Checks = []*catalog.Check{health.NodeCheck(r.Node.Name, is)}

@@ -156,6 +156,26 @@ func TestTheEndOfADrain(t *testing.T) {
 	}
 }
 
+func TestTheEndOfADrainHasACondition(t *testing.T) {
+	for steps, want := range map[string]catalog.Condition{
+		"drain web":                                    "",
+		"drain web, it fails, disable web":             health.DrainOver,
+		"drain node, it fails, disable node":           health.DrainOver,
+		"drain web, it fails, disable web, register":   health.DrainOver,
+		"drain web, it fails, disable web, drain web":  "",
+		"drain web, it fails, disable web, enable web": "",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDeployment(t)
+			d.do(steps)
+
+			if got := d.store.Check("_service_maintenance:web").Condition; got != want {
+				t.Errorf("after %s, the maintenance has the condition %q, want %q", steps, got, want)
+			}
+		})
+	}
+}
+
 // The instance cfg is from a file, and web from the API. Both have a passing probe. plain has none.
 func TestARestartEndsADrainWithTheSameWait(t *testing.T) {
 	for _, row := range []struct{ name, steps, inMaintenance string }{

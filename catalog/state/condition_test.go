@@ -136,3 +136,55 @@ func TestLatenessIsStoredFromItsLevelOn(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCauseOfLatenessIsStoredFromItsLevelOn(t *testing.T) {
+	lateBy := func(cause catalog.LateCause) command.Command {
+		return &command.SetStatus{Node: "n1", CheckID: "web", Status: catalog.Passing, Condition: health.Late, LateCause: cause}
+	}
+
+	for level, want := range map[int]health.Grade{catalog.LevelCauses - 1: health.Slow, catalog.LevelCauses: health.Flaky} {
+		s := New()
+		check := &catalog.Check{ID: "web", ServiceID: "web1", Status: catalog.Passing}
+		apply(t, s, &command.SetLevel{Level: level}, instance("n1", "10.0.0.1", "web1", "web", check), lateBy(catalog.Slow))
+		before := s.Snapshot().ServiceIndex("web")
+
+		apply(t, s, lateBy(catalog.Flaky))
+		woken := false
+		select {
+		case <-before.Changed:
+			woken = true
+		default:
+		}
+
+		if grade := health.GradeOf(s.Snapshot().Check("n1", "web")); grade != want || woken != (want == health.Flaky) {
+			t.Errorf("level %d: the grade is %d, and woken is %v", level, grade, woken)
+		}
+		if index := s.Snapshot().ServiceIndex("web").Index; index != before.Index {
+			t.Errorf("level %d: the index moves from %d to %d", level, before.Index, index)
+		}
+
+		for release, want := range map[int]health.Grade{catalog.LevelCauses - 1: health.Slow, catalog.LevelCauses: want} {
+			follower := NewFollower()
+			followAsRelease(t, follower, s, release)
+
+			copied := follower.Snapshot()
+			if health.GradeOf(copied.Check("n1", "web")) != want || copied.FeedDigest(release) != s.Snapshot().FeedDigest(release) {
+				t.Errorf("level %d: a follower of level %d differs, and has %+v", level, release, copied.Check("n1", "web"))
+			}
+		}
+	}
+}
+
+func TestTheEndOfADrainIsStoredFromItsLevelOn(t *testing.T) {
+	const id = catalog.ServiceMaintenancePrefix + "web1"
+
+	for level, want := range map[int]catalog.Condition{catalog.LevelCauses - 1: "", catalog.LevelCauses: health.DrainOver} {
+		s := New()
+		check := &catalog.Check{ID: id, ServiceID: "web1", Status: catalog.Critical, Condition: health.DrainOver}
+		apply(t, s, &command.SetLevel{Level: level}, instance("n1", "10.0.0.1", "web1", "web", check))
+
+		if got := s.Snapshot().Check("n1", id).Condition; got != want {
+			t.Errorf("level %d: the condition is %q, want %q", level, got, want)
+		}
+	}
+}

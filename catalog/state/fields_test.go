@@ -95,8 +95,16 @@ func TestDigestCoversAFieldFromItsLevelOn(t *testing.T) {
 }
 
 func TestOnlyInstancesNeedPutLaterFields(t *testing.T) {
-	if max(levels.Newest[catalog.Node](), levels.Newest[catalog.Check]()) >= catalog.LevelFields {
-		t.Error("putNode and putCheck must treat a change of only the new field as putLaterFields does")
+	for _, row := range []reflect.Type{reflect.TypeFor[catalog.Node](), reflect.TypeFor[catalog.Check]()} {
+		for f := range row.Fields() {
+			if levels.Of(f) >= catalog.LevelFields && f.Name != "LateCause" { // setCondition stores that one
+				t.Errorf("putNode and putCheck must treat a change of only %s as putLaterFields does", f.Name)
+			}
+		}
+	}
+
+	if levels.Newest[catalog.Locality]() > 0 || levels.Newest[catalog.CheckDefinition]() > 0 {
+		t.Error("so must they for a later field inside a node or a check")
 	}
 }
 

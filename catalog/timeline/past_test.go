@@ -33,10 +33,11 @@ func drawCommand(t *rapid.T) command.Command {
 	}).Draw(t, "guard")
 	is := rapid.SampledFrom([]catalog.Condition{health.Alive, health.LostLock, health.Unheard, health.Dead}).Draw(t, "condition")
 	late := addCheck(on, catalog.Check{ID: "disk", ServiceID: id, Status: catalog.Passing, Condition: health.Late})
+	flaky := addCheck(on, catalog.Check{ID: "disk", ServiceID: id, Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Flaky})
 	standBy := register(on, id)
 	standBy.Instance.DNS = &catalog.InstanceDNS{Priority: 5}
 	return rapid.SampledFrom([]command.Command{
-		late, late, standBy,
+		late, late, flaky, flaky, standBy,
 		guarded, guarded, status(on, id, catalog.Critical, ""), addCheck(on, *health.NodeCheck(on, is)), &command.LiftBrake{Service: "web"},
 		&command.SetZone{Settings: catalog.ZoneSettings{OnlyPassing: to == catalog.Warning}},
 		register(on, id), register(on, id), changed, renamed, status(on, id, to, ""), status(on, id, to, ""), maintain(on, id, string(to)),

@@ -62,6 +62,29 @@ func TestLateInstances(t *testing.T) {
 	}
 }
 
+func TestASlowInstanceYieldsToAFlakyOne(t *testing.T) {
+	for _, c := range []struct{ name, flaky, want string }{
+		{"it yields", "10.1.0.2", "10.1.0.2"},
+		{"unless only it has IPv4", "fd00::2", "10.1.0.1"},
+	} {
+		s := dnstest.Catalog(t, "node n1 10.0.0.1")
+		register := func(id, address string, cause catalog.LateCause) command.Command {
+			return &command.Register{
+				Node:     *s.Snapshot().Node("n1"),
+				Instance: &catalog.Instance{ID: id, Name: "web", Address: address, Weights: catalog.DefaultWeights},
+				Checks:   []*catalog.Check{{ID: id, ServiceID: id, Status: catalog.Passing, Condition: health.Late, LateCause: cause}},
+			}
+		}
+		dnstest.Apply(t, s, &command.SetLevel{Level: catalog.Level}, register("a", "10.1.0.1", catalog.Slow), register("b", c.flaky, catalog.Flaky))
+
+		q := resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}
+		a := resolver(t, nil).Resolve(q, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 1)))
+		if len(a.Answer) != 1 || a.Answer[0].(*mdns.A).A.String() != c.want {
+			t.Errorf("%s: %v, want only %s", c.name, a.Answer, c.want)
+		}
+	}
+}
+
 func TestLateInstancesOfAnotherDatacenter(t *testing.T) {
 	for _, c := range []struct {
 		name                string
