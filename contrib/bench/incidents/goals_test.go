@@ -19,12 +19,24 @@ var goals = []goal{
 	{"a hang beside a flaky instance: seconds in DNS", hangBesideFlaky, secondsInDNS, 3},
 	{"one of three fails half of its requests: lost of 900", ofThree(1, fault{kind: failures, share: 0.5}, 90*sec), lost, 30},
 	{"one resets half of its connections: percent in DNS", ofThree(1, fault{kind: resets, share: 0.5}, 90*sec), percentInDNS, 20},
-	{
-		"5 % of probes are reset: changes of ?passing in five minutes",
-		ofThree(3, fault{kind: resets, share: 0.05, onlyProbes: true}, 300*sec), statusChanges, 15,
-	},
+	noisyResets,
 	{"a pair sheds load with 503: lost, against no check", sheddingPair, againstNoCheck, 1.25},
-	{"a new version whose /health takes 2 s: seconds until in DNS", slowerVersion, secondsUntilBack, 45},
+	{"a new version whose /health takes 2 s: seconds out of DNS", slowerVersion, secondsOut, 45},
+}
+
+var noisyResets = goal{
+	"5 % of probes are reset: changes of ?passing in five minutes",
+	ofThree(3, fault{kind: resets, share: 0.05, onlyProbes: true}, 300*sec), statusChanges, 15,
+}
+
+func TestGoals(t *testing.T) {
+	takesSeconds(t)
+
+	for _, g := range goals {
+		if got := g.mean(t, 0, 12, Muster{}.Play); got > g.atMost {
+			t.Errorf("%s: %.2f, want at most %v", g.name, got, g.atMost)
+		}
+	}
 }
 
 func lost(_ *Incident, o Outcome) float64          { return float64(o.Lost) }
@@ -33,8 +45,8 @@ func secondsInDNS(_ *Incident, o Outcome) float64  { return o.InDNS.Seconds() }
 func percentInDNS(in *Incident, o Outcome) float64 {
 	return 100 * o.InDNS.Seconds() / in.window.Seconds()
 }
-func secondsUntilOut(in *Incident, o Outcome) float64  { return min(o.FirstOut, in.window).Seconds() }
-func secondsUntilBack(in *Incident, o Outcome) float64 { return (in.window - o.InDNS).Seconds() }
+func secondsUntilOut(in *Incident, o Outcome) float64 { return min(o.FirstOut, in.window).Seconds() }
+func secondsOut(in *Incident, o Outcome) float64      { return (in.window - o.InDNS).Seconds() }
 func againstNoCheck(in *Incident, o Outcome) float64 {
 	return float64(o.Lost) / float64(NoCheck(in).Lost)
 }

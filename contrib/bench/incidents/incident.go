@@ -5,7 +5,7 @@
 //
 // Virtual time needs a test, so this command prints the tables:
 //
-//	go test ./contrib/bench/incidents -run Tables -v -timeout 0 -incidents 200
+//	go test ./contrib/bench/incidents -run Tables -v -timeout 0 -incidents 100
 package incidents
 
 import (

@@ -3,26 +3,44 @@ package incidents
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"math"
 	"os"
-	"slices"
 	"testing"
 
+	"muster/catalog"
 	"muster/catalog/health"
 )
 
 var record = flag.Bool("record", false, "let TestNoFamilyGetsWorse write its figures, after a change of the rules")
 
-// recordedFile has the percent of requests that the default check loses in each family, as [fixedLoss] measures it.
+// recordedFile has the percent of requests that the default check loses in each family and load, as [fixedLosses]
+// measures it. The loads stay apart, because leaving an instance out often helps at one and harms at the other.
 const recordedFile = "testdata/recorded.json"
 
-// fixedLoss returns the percent of requests that a policy loses in the same few incidents of a family, at each load.
-func fixedLoss(t *testing.T, family Family, policy Policy) (mean float64) {
+// fixedLosses returns the percent of requests that a policy loses in the same few incidents of some families.
+func fixedLosses(t *testing.T, policy Policy, families ...Family) map[string]float64 {
 	const incidents = 3
+
+	figures := map[string]float64{}
 	for n, load := range Loads {
-		mean += meanLosses(t, family, load, uint64(n)*incidents, incidents, policy)[0] / float64(len(Loads))
+		for _, family := range families {
+			loss := meanLosses(t, family, load, uint64(n)*incidents, incidents, policy)[0]
+			figures[family.Name+" of "+load.Name] = math.Round(100*loss) / 100
+		}
 	}
-	return math.Round(100*mean) / 100
+	return figures
+}
+
+// worseThanRecorded describes each figure that is clearly higher than the recorded one.
+func worseThanRecorded(t *testing.T, figures map[string]float64) (worse []string) {
+	recorded := readRecorded(t)
+	for name, loss := range figures {
+		if clearlyMore(loss, recorded[name]) {
+			worse = append(worse, fmt.Sprintf("%s: callers lose %.2f %%, and the recorded figure is %.2f %%", name, loss, recorded[name]))
+		}
+	}
+	return worse
 }
 
 // clearlyMore leaves room for a change that only shifts the probes, and so gives them other luck.
@@ -52,36 +70,31 @@ func writeRecorded(t *testing.T, figures map[string]float64) {
 func TestNoFamilyGetsWorse(t *testing.T) {
 	takesSeconds(t)
 
-	figures := map[string]float64{}
-	for _, family := range Families {
-		figures[family.Name] = fixedLoss(t, family, Muster{}.Play)
-	}
+	figures := fixedLosses(t, Muster{}.Play, Families...)
 	if *record {
 		writeRecorded(t, figures)
 	}
 
-	recorded := readRecorded(t)
-	for name, loss := range figures {
-		if clearlyMore(loss, recorded[name]) {
-			t.Errorf("%s: callers lose %.2f %% of their requests, and the recorded figure is %.2f %%", name, loss, recorded[name])
-		}
+	for _, worse := range worseThanRecorded(t, figures) {
+		t.Error(worse)
 	}
 }
 
-func TestAMissingRuleIsNoticed(t *testing.T) {
+func TestItIsNoticedIfSlowInstancesStay(t *testing.T) {
 	takesSeconds(t)
 
-	recorded := readRecorded(t)
-	for _, c := range []struct {
-		without string
-		muster  Muster
-		family  string
-	}{
-		{"leaving slow instances out", Muster{Settings: health.Settings{KeepLate: true}}, "slowness"},
-	} {
-		family := Families[slices.IndexFunc(Families, func(f Family) bool { return f.Name == c.family })]
-		if loss := fixedLoss(t, family, c.muster.Play); !clearlyMore(loss, recorded[c.family]) {
-			t.Errorf("without %s, %s loses %.2f %%, which passes for %.2f %%", c.without, c.family, loss, recorded[c.family])
-		}
+	without := Muster{Settings: health.Settings{KeepLate: true}}
+	if figures := fixedLosses(t, without.Play, Family{"slowness", ofSome(allSlow)}); worseThanRecorded(t, figures) == nil {
+		t.Errorf("%v passes for the recorded figures", figures)
+	}
+}
+
+func TestItIsNoticedIfAFirstFailureCounts(t *testing.T) {
+	takesSeconds(t)
+
+	// A check with flap_limit gets no second probe. This limit is never reached.
+	without := Muster{Check: catalog.CheckDefinition{FlapLimit: 1000}}
+	if got := noisyResets.mean(t, 0, 1, without.Play); got <= noisyResets.atMost {
+		t.Errorf("%s: %v passes for at most %v", noisyResets.name, got, noisyResets.atMost)
 	}
 }
