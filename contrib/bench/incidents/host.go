@@ -46,6 +46,10 @@ func (h *host) Dial(_ context.Context, d *net.Dialer, network, address string) (
 	if err != nil {
 		return nil, err
 	}
+
+	// The first dial starts the timer of the listener watch. Without this pause, each fifth look would come at the same
+	// instant as a regular probe. The scheduler would then decide their order, and the figures would vary from run to run.
+	time.Sleep(time.Microsecond)
 	if err := d.Control(network, address, nil); err != nil { // it tells the listener watch of the address
 		return nil, err
 	}
@@ -55,6 +59,7 @@ func (h *host) Dial(_ context.Context, d *net.Dialer, network, address string) (
 	h.mu.Unlock()
 
 	if got == refused {
+		time.Sleep(took)
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
 
