@@ -7,6 +7,7 @@ var (
 	probeLine = regexp.MustCompile(`^(?:HTTP [A-Z]+|TCP connect|TCP\+TLS connect|UDP|gRPC|ICMP echo|DNS \S+ \S+ at) ` +
 		`(?:https?://(?:[^/@\s]*@)?)?([^/?\s]+)\S*: (.+)`)
 	responseBody = regexp.MustCompile(`\.? Output:.*`)
+	timeoutNote  = regexp.MustCompile(`^(no answer within \S+) \(.*\)$`)
 	grpcError    = regexp.MustCompile(`^\w+: connection error: desc = "(?:transport: [^:]+: )?(.*)"$`)
 	socketError  = regexp.MustCompile(`^(?:dial|read|write) (?:tcp|udp)[46]?(?: \S+)?: (?:(?:connect|read|write): )?`)
 	lookupError  = regexp.MustCompile(`^lookup \S+(?: on \S+)?: (?:.*: )?`)
@@ -22,9 +23,14 @@ func Gist(line string) string {
 	}
 
 	cause := responseBody.ReplaceAllString(found[2], "")
+	cause = timeoutNote.ReplaceAllString(cause, "$1")
 	cause = grpcError.ReplaceAllString(cause, "$1")
 	cause = socketError.ReplaceAllString(cause, "")
 	cause = lookupError.ReplaceAllString(cause, "DNS lookup: ")
 	cause = tlsError.ReplaceAllString(cause, "")
+	if cause == "EOF" || cause == "unexpected EOF" {
+		cause = "closed without an answer"
+	}
+
 	return cause + " at " + found[1]
 }

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -101,10 +102,13 @@ func checkRows(checks []api.CheckStanding) [][]string {
 }
 
 // outputSummary returns the first line of a check's output or, if it has none, of its notes. A probe's line that is
-// too long keeps its cause. A late check says so instead, because its last output looks healthy.
+// too long keeps its cause. A slow or flaky check says so instead, because its status looks healthy.
 func outputSummary(k *api.CheckStanding) string {
 	const width = 100
 
+	if health.PlainOutput(k.Output) != k.Output { // with -all, nothing else shows that a check is flaky
+		return shorten(terminal.ShortCause(k.Output), width)
+	}
 	if k.Late {
 		return catalog.LateCause(k.LateCause).Describe()
 	}

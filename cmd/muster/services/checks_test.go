@@ -40,7 +40,12 @@ a      critical  1s   0        503 Service Unavailable at 10.0.0.7:8080
 		{Args: "checks", Requests: withSelf, Stderr: "only the agent at", Responses: map[string]string{asks: `200 [{"CheckID": "a", "Status": "passing", "Age": "1s",
 			"Output": "200 OK", "Late": true, "LateCause": "slow"}]`}, Stdout: `
 Check  Status   Age  Changes  Output
-a      passing  1s   0        late: its probe is overdue
+a      passing  1s   0        slow: its probe is overdue
+`},
+		{Args: "checks", Requests: withSelf, Stderr: "only the agent at", Responses: map[string]string{asks: `200 [{"CheckID": "a", "Status": "passing", "Age": "1s",
+			"Output": "relapse: it fails some of its probes. The last error:\ngRPC db:90: NOT_SERVING", "Late": true, "LateCause": "relapse"}]`}, Stdout: `
+Check  Status   Age  Changes  Output
+a      passing  1s   0        flaky, last failure: NOT_SERVING at db:90
 `},
 		{Args: "checks -service nope", Responses: answers, Requests: withSelf, Stderr: "No checks match.\n" + scope},
 		{Args: "checks -filter x", Responses: answers, Requests: asks + "?filter=x", Code: 1, Stderr: "what is x"},

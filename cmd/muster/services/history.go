@@ -188,7 +188,9 @@ func subjectOf(e *api.HistoryEvent) string {
 
 // describeEvent returns the columns for what happened, and why.
 func describeEvent(e *api.HistoryEvent, now time.Time) (action, detail string) {
-	action, detail = string(e.Action), e.Detail
+	action = string(e.Action)
+	detail = terminal.RewordFlaky(e.Detail)
+
 	before := func(text string) string { return strings.TrimSuffix(text+", "+detail, ", ") }
 	switch {
 	case e.Action == api.ActionOutage && e.Until.IsZero():

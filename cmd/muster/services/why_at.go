@@ -123,5 +123,5 @@ func pastRow(p *api.PastInstance, verdict health.Verdict, name client.PastName, 
 	if !p.Since.IsZero() {
 		since = clock(p.Since, now)
 	}
-	return []string{mark, p.ID, p.Node, at.Address, port, p.Status, since, terminal.Printable(strings.Join(at.Tags, ",")), terminal.Printable(why)}
+	return []string{mark, p.ID, p.Node, at.Address, port, p.Status, since, terminal.Printable(strings.Join(at.Tags, ",")), terminal.Printable(terminal.RewordFlaky(why))}
 }

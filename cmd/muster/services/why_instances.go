@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/cmd/internal/terminal"
 )
 
@@ -74,17 +75,8 @@ func whyText(c *api.ExplainedInstance) string {
 	return c.Why
 }
 
-// gistOf shortens a check's output or notes, so that they fit a column. It returns "" for several lines that are not
-// from a probe: a script's first line may well be "OK: connected".
-func gistOf(text string) string {
-	line, _, hasMore := strings.Cut(strings.TrimSpace(terminal.Printable(text)), "\n")
-
-	gist := terminal.Gist(line)
-	if hasMore && gist == line {
-		return ""
-	}
-	return shorten(gist, causeWidth)
-}
+// gistOf shortens a check's output or notes, so that they fit a column. It returns "" if they have no short cause.
+func gistOf(text string) string { return shorten(terminal.ShortCause(text), causeWidth) }
 
 // zoneText returns an instance's locality as REGION/ZONE.
 func zoneText(c *api.ExplainedInstance) string {
@@ -122,7 +114,7 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 			continue
 		}
 		if c.Late && check.Late {
-			fmt.Fprintf(w, "\n%s: %s, but late\n", who, describeCheck(&check))
+			fmt.Fprintf(w, "\n%s: %s, but %s\n", who, describeCheck(&check), catalog.LateCause(check.LateCause).Word())
 			printLateness(w, &check)
 		}
 
@@ -155,18 +147,30 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	}
 }
 
-// printLateness says why a check is late, and what ends that.
+// printLateness says why a check is slow or flaky, and what ends that.
 func printLateness(w io.Writer, check *api.ExplainedCheck) {
 	switch catalog.LateCause(check.LateCause) {
 	case catalog.Slow:
-		fmt.Fprintln(w, "    A recent probe has taken much longer than usual. The check fails only at its timeout.")
+		fmt.Fprintln(w, "    Its latest probe takes over twice as long as usual. The check fails only at its timeout.")
+		fmt.Fprintln(w, "    This ends with the first reply in time, or when the slower pace has become the usual one.")
 	case catalog.Flaky:
-		fmt.Fprintln(w, "    It has failed, passed and failed again. This ends when three probes in a row pass.")
-		for _, line := range firstLines(check.Output) {
-			fmt.Fprintf(w, "    %s\n", line)
-		}
+		fmt.Fprintln(w, "    Its failures keep returning. This ends at the latest when six probes in a row succeed.")
+		printLastFailure(w, check.Output)
 	default:
-		fmt.Fprintln(w, "    Its probes are slow, or some of them fail. The log of its agent says which.")
+		fmt.Fprintln(w, "    Its probes are overdue, or some of them fail. The log of its agent says which.")
+	}
+}
+
+// printLastFailure prints the failure that the output of a flaky check quotes. The agent may have discarded or cut it.
+func printLastFailure(w io.Writer, output string) {
+	failure := health.PlainOutput(output)
+	if failure == output || failure == "" {
+		return
+	}
+
+	fmt.Fprintln(w, "    The last failure:")
+	for _, line := range firstLines(failure) {
+		fmt.Fprintf(w, "      %s\n", line)
 	}
 }
 
@@ -277,7 +281,7 @@ const (
 
 // firstLines returns the first lines of a probe's output, made printable and shortened.
 func firstLines(text string) []string {
-	clean := terminal.Printable(strings.TrimSpace(text))
+	clean := terminal.Printable(strings.TrimSpace(terminal.RewordFlaky(text)))
 	if clean == "" {
 		return nil
 	}

@@ -10,7 +10,7 @@ import { visit } from "./pages.mjs";
 export const expected = /Failed to load resource|ERR_CONNECTION_REFUSED|ERR_INCOMPLETE_CHUNKED_ENCODING|ERR_EMPTY_RESPONSE/;
 
 export const steps = {
-  async "an instance that hangs is shown as late"({ view, agent, look }) {
+  async "an instance that hangs is shown as slow"({ view, agent, look }) {
     let hangs = false;
     const waiting = [];
     const backend = createServer((request, response) => (hangs && request.url === "/a" ? waiting.push(response) : response.end()));
@@ -27,8 +27,8 @@ export const steps = {
     await row.getByText("not in DNS").waitFor();
     const page = new URL(view.url()).hash;
     await visit(view, agent.base, "#/services?failing=1");
-    await view.locator("tr[data-key]", { hasText: "late: its probe is overdue" }).locator(".number", { hasText: "1 of 2" }).waitFor();
-    await look("late");
+    await view.locator("tr[data-key]", { hasText: "slow: its probe is overdue" }).locator(".number", { hasText: "1 of 2" }).waitFor();
+    await look("slow");
     await visit(view, agent.base, page);
     await row.getByText("not in DNS").waitFor();
 

@@ -4,7 +4,7 @@ import { find, retryDelay, sleep, untilVisible } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { withAnswers } from "./health.js";
 
-// No event says that an instance is late, or that gossip has taken it out. So the page asks again and again.
+// No event says that an instance is slow or flaky, or that gossip has taken it out. So the page asks again and again.
 const pollMs = 2000;
 
 // Answers calls changed whenever the agent's exceptions change.

@@ -3,7 +3,7 @@
 import { find, get, path } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, h, redraw, time } from "./dom.js";
-import { order, statusOf } from "./health.js";
+import { order, rewordFlaky, statusOf } from "./health.js";
 
 const maxTransitions = 20;
 
@@ -24,7 +24,7 @@ export function checkList(app, checks, known) {
     return h("li", { class: `check ${status}`, key: `${check.Node}/${check.CheckID}` },
       h("p", { class: "line" }, badge(status), h("strong", null, name),
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
-      output && h("pre", null, output),
+      output && h("pre", null, rewordFlaky(output)),
       check.Notes && h("p", { class: "dim" }, check.Notes),
       now && stateLine(app, check, now),
       history(app, check));
@@ -36,7 +36,7 @@ export function tagCheckList(tagChecks) {
   return h("ul", { class: "checks tag-checks" }, tagChecks.map(({ Tag, Check }) =>
     h("li", { class: "check", key: Tag },
       h("p", { class: "line" }, badge(Check.Status), h("strong", null, `tag ${Tag}`)),
-      Check.Output && h("pre", null, Check.Output),
+      Check.Output && h("pre", null, rewordFlaky(Check.Output)),
       h("p", { class: "dim" }, `${Check.Status} `, time(Check.Since, Check.OrBefore ? "atLeast" : "for"),
         ". This check decides only about the tag."))));
 }
@@ -71,5 +71,5 @@ async function transitionsOf(app, check) {
 
 function show(transitions, none) {
   if (transitions.length === 0) return h("p", { class: "dim" }, none);
-  return h("ol", { class: "turns" }, transitions.slice(0, maxTransitions).map((t) => h("li", null, time(t.At), " ", badge(t.From), " → ", badge(t.To), " ", h("span", { class: "dim" }, t.Reason))));
+  return h("ol", { class: "turns" }, transitions.slice(0, maxTransitions).map((t) => h("li", null, time(t.At), " ", badge(t.From), " → ", badge(t.To), " ", h("span", { class: "dim" }, rewordFlaky(t.Reason)))));
 }

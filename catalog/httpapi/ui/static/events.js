@@ -1,7 +1,7 @@
 // The events of the timeline as lines of text.
 
 import { clock, focusBox, h, redraw } from "./dom.js";
-import { ago, matches } from "./health.js";
+import { ago, matches, rewordFlaky } from "./health.js";
 
 const pageSize = 50;
 
@@ -41,12 +41,12 @@ export function eventList() {
     redraw(lines, wanted.slice(0, limit).map((e) => h("li", { key: `${e.Time} ${e.Index} ${subjectOf(e)} ${e.Action}` },
       h("time", { datetime: e.Time, title: new Date(e.Time).toString() }, clock(e.Time, true)), " ",
       h("p", null, h("strong", null, subjectOf(e)), " ", h("span", { class: e.Status === "critical" || e.Action === "no healthy instance" ? "bad" : null }, actionOf(e)),
-        e.Detail && ` · ${e.Detail}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));
+        e.Detail && ` · ${rewordFlaky(e.Detail)}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));
   }
   return {
     element: h("div", null, lines, none, more),
     set(events, words, empty) {
-      wanted = events.filter((e) => matches(words, [subjectOf(e), e.Action, e.Detail ?? "", authorOf(e.By)])).reverse();
+      wanted = events.filter((e) => matches(words, [subjectOf(e), e.Action, rewordFlaky(e.Detail), authorOf(e.By)])).reverse();
       none.hidden = wanted.length > 0;
       none.textContent = empty;
       draw();

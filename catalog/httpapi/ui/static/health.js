@@ -71,12 +71,19 @@ export function withAnswers(service, { Failure, Instances = [], Tags = [] }) {
       remarks.push(Failure ?? `${i.node}: ${x.Why}`);
     }
 
-    const stays = x.Late ? "late, in DNS" : "in DNS";
-    return { ...i, note: { short: x.InDNS ? stays : "not in DNS", why: x.Why } };
+    return { ...i, note: noteOf(x) };
   });
 
   const status = Tags.length > 0 ? "critical" : healthOf(counts);
   return { ...service, instances, inDNS, status, shares: counts, remark: remarks[0] };
+}
+
+function noteOf({ InDNS, Late, Why }) {
+  if (!InDNS) return { short: "not in DNS", why: Why };
+  if (!Late) return { short: "in DNS", why: Why };
+
+  const [, word = "slow or flaky", why] = /^(?:(slow|flaky|slow or flaky): )?(.*)/s.exec(Why);
+  return { short: `${word}, in DNS`, why };
 }
 
 // memberStatus returns the status of a member of gossip as a word.
@@ -147,6 +154,7 @@ export function shorten(line, length) {
 
 // The command line has the same rules, in cmd/internal/terminal/gist.go.
 const probeLine = /^(?:HTTP [A-Z]+|TCP connect|TCP\+TLS connect|UDP|gRPC|ICMP echo|DNS \S+ \S+ at) (?:https?:\/\/(?:[^/@\s]*@)?)?([^/?\s]+)\S*: (.+)/;
+const timeoutNote = /^(no answer within \S+) \(.*\)$/;
 const grpcError = /^\w+: connection error: desc = "(?:transport: [^:]+: )?(.*)"$/;
 const socketError = /^(?:dial|read|write) (?:tcp|udp)[46]?(?: \S+)?: (?:(?:connect|read|write): )?/;
 const lookupError = /^lookup \S+(?: on \S+)?: (?:.*: )?/;
@@ -163,13 +171,53 @@ export function gist(line, length) {
   const [, target, result] = found;
   const cause = result
     .replace(/\.? Output:.*/, "")
+    .replace(timeoutNote, "$1")
     .replace(grpcError, "$1")
     .replace(socketError, "")
     .replace(lookupError, "DNS lookup: ")
-    .replace(tlsError, "");
+    .replace(tlsError, "")
+    .replace(/^(?:unexpected )?EOF$/, "closed without an answer");
   const brief = cause.length > maxCause ? `${cause.slice(0, maxCause - 1)}…` : cause;
   const place = target.length > maxTarget ? `${target.slice(0, 12)}…${target.slice(-11)}` : target; // the port is at the end
   return `${brief} at ${place}`;
+}
+
+// The command line has the same rules, in cmd/internal/terminal/cause.go. probes/testdata/outputs.json tests both.
+const flappingNote = /^(flapping: \d+ changes in \S+), held critical /;
+const successNote = /\n\(\w+: (success \d+ of \d+ in a row)\)$/;
+const failureNote = /\n\(\w+: failure \d+ of \d+ in a row\)$/;
+const agentsReason = /^((?:killed:|exit status|signal:|TTL expired:) .*?)\. (?:Output|Last output):/;
+
+// An agent starts the output of a flaky check with this line, which is meant for 0.5.0.
+const flakyHeader = "relapse: it fails some of its probes. The last error:";
+const flaky = "flaky: it fails some of its probes";
+const lastFailure = "flaky, last failure: ";
+
+// rewordFlaky replaces that line. text may also quote the line alone, as an event of the history does.
+export function rewordFlaky(text = "") {
+  return text.replace(`${flakyHeader}\n`, lastFailure).replace(flakyHeader, flaky);
+}
+
+// shortCause says in one line why a check with this output fails. It returns "" for several lines that are not from a
+// probe: a script's first line may well be "OK: connected". length is as for gist.
+export function shortCause(output, length) {
+  if (output.startsWith(`${flakyHeader}\n`)) {
+    const cause = shortCause(output.slice(flakyHeader.length + 1), length);
+    return cause ? lastFailure + cause : flaky;
+  }
+
+  // With these two notes, the latest probe may have succeeded. Its line would then give "200 OK" as the cause.
+  const flapping = flappingNote.exec(output);
+  if (flapping) return flapping[1];
+
+  const success = successNote.exec(output);
+  if (success) return `recovering: ${success[1]}`;
+
+  const [line, ...more] = output.replace(failureNote, "").trim().split("\n");
+  const reason = agentsReason.exec(line);
+  if (reason) return reason[1];
+
+  return more.length > 0 && !probeLine.test(line) ? "" : gist(line, length);
 }
 
 // milliseconds formats a number of seconds as milliseconds.

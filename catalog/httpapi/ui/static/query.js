@@ -2,7 +2,7 @@
 
 import { get } from "./api.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, duration } from "./health.js";
+import { address, duration, rewordFlaky } from "./health.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
 
@@ -65,7 +65,7 @@ function explanation(app, e) {
 }
 
 function tagCheckLine({ Tag, Check }) {
-  return h("p", { class: "against" }, badge(Check.Status), ` check of the tag ${Tag}`, Check.Output && h("span", { class: "dim" }, ` ${Check.Output}`));
+  return h("p", { class: "against" }, badge(Check.Status), ` check of the tag ${Tag}`, Check.Output && h("span", { class: "dim" }, ` ${rewordFlaky(Check.Output)}`));
 }
 
 function lookupDetails(app, n) {
@@ -73,7 +73,7 @@ function lookupDetails(app, n) {
     i.In ? badge("passing", "in") : badge("critical", "out"),
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : h("a", { href: app.link("nodes", i.Node) }, i.Node),
     [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
-      i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${c.Output}`))),
+      i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${rewordFlaky(c.Output)}`))),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
     wrapped(i.Node), wrapped(address(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
   ]);

@@ -3,7 +3,7 @@
 // A span is {from, to, status, why}, with times in ms. Its status is a health status, "absent" (not registered) or
 // "unknown". A whole service can also be "impaired".
 
-import { healthOf, healthyOf } from "./health.js";
+import { healthOf, healthyOf, rewordFlaky } from "./health.js";
 
 // subjectKey identifies an instance, or a node if id is empty.
 export function subjectKey(node, id) { return JSON.stringify([node.toLowerCase(), id]); }
@@ -49,7 +49,7 @@ function spansOf(events, present, from, to) {
     if (e.From && status === "unknown") continue;
     if (e.Action !== "gap") [status, why] = [e.Was?.Status ?? "absent", e.Was?.Why ?? ""];
     add(e.at);
-    [status, why] = e.Action === "gap" ? ["unknown", ""] : [e.Status || "absent", e.Status === "passing" ? "" : e.Detail ?? ""];
+    [status, why] = e.Action === "gap" ? ["unknown", ""] : [e.Status || "absent", e.Status === "passing" ? "" : rewordFlaky(e.Detail)];
   }
   if (status === "unknown") status = present;
   add(to);

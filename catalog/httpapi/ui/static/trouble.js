@@ -2,7 +2,7 @@
 
 import { checkStates } from "./checks.js";
 import { h, time, coalesce } from "./dom.js";
-import { gist, hotspots, statusOf } from "./health.js";
+import { gist, hotspots, rewordFlaky, shortCause, statusOf } from "./health.js";
 
 // Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
 // own checks.
@@ -32,7 +32,7 @@ export class Since {
 
 // firstLine returns the first non-empty line of a check's output.
 export function firstLine(check) {
-  const text = statusOf(check) === "maintenance" ? check.Notes || check.Output : check.Output;
+  const text = statusOf(check) === "maintenance" ? check.Notes || check.Output : rewordFlaky(check.Output);
   return text.split("\n").map((line) => line.trim()).find(Boolean) ?? check.Name;
 }
 
@@ -43,7 +43,8 @@ export function worstCheck(check, since) {
   if (!check) return "";
   const at = since.of(check);
   const line = firstLine(check);
-  const text = statusOf(check) === "maintenance" ? `in maintenance: ${line}` : gist(line, shownOutput);
+  const cause = shortCause(check.Output, shownOutput) || gist(line, shownOutput);
+  const text = statusOf(check) === "maintenance" ? `in maintenance: ${line}` : cause;
   return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${line}` },
     h("strong", null, check.Node), `: ${text}`, at && [" · ", time(at, "for")]);
 }

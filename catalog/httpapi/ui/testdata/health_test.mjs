@@ -1,8 +1,9 @@
 // Run with node and the path of health.js as a module.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 
-const { address, ago, byUrgency, duration, gist, healthOf, healthyOf, matches, milliseconds, moreUrgent, order, roundTrip, shorten, statusOf, withAnswers, worse, worst } = await import(pathToFileURL(process.argv[2]));
+const { address, ago, byUrgency, duration, gist, healthOf, healthyOf, matches, milliseconds, moreUrgent, order, rewordFlaky, roundTrip, shortCause, shorten, statusOf, withAnswers, worse, worst } = await import(pathToFileURL(process.argv[2]));
 
 assert.equal(worst([]), "passing");
 assert.equal(worst(["passing", "critical", "warning"]), "critical");
@@ -37,6 +38,14 @@ for (const [line, want] of [
   ["TCP connect [2001:db8:85a3:8d3:1319:8a2e:370:7348]:9000: no answer within 1s", "no answer within 1s at [2001:db8:85…:7348]:9000"],
   ["disk /var: 98 % full", "disk /var: 98 % full"],
 ]) assert.equal(gist(line, 56), want);
+
+// CauseInUI is set where the UI cuts a long cause.
+const realOutputs = JSON.parse(readFileSync(new URL("../../../../probes/testdata/outputs.json", import.meta.url)));
+for (const { Name, Output, Cause, CauseInUI } of realOutputs) {
+  assert.equal(shortCause(Output, 56), CauseInUI ?? Cause, Name);
+  assert.doesNotMatch(rewordFlaky(Output), /relapse/, Name);
+  assert.doesNotMatch(rewordFlaky(Output.split("\n")[0]), /relapse/, `the first line of ${Name}`);
+}
 
 assert.equal(address("10.0.0.1", 80), "10.0.0.1:80");
 assert.equal(address("fe80::1", 80), "[fe80::1]:80");
@@ -80,10 +89,20 @@ assert.equal(moreUrgent(undefined, held), held);
 
 assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s * 1000)), ["0 s", "59 s", "1 min", "59 min", "1 h", "47 h", "2 days", "0 s"]);
 
+for (const [Why, note] of [
+  ["flaky: it fails some of its probes", { short: "flaky, in DNS", why: "it fails some of its probes" }],
+  ["slow: its probe is overdue", { short: "slow, in DNS", why: "its probe is overdue" }],
+  ["another reason", { short: "slow or flaky, in DNS", why: "another reason" }],
+]) {
+  const service = { name: "web", counts: { passing: 1, warning: 0 }, instances: [{ node: "n", id: "0", status: "passing" }] };
+  const exceptions = { Instances: [{ Node: "n", ID: "0", InDNS: true, Late: true, Why }] };
+  assert.deepEqual(withAnswers(service, exceptions).instances[0].note, note);
+}
+
 for (const [name, statuses, exceptions, want] of [
   ["no exception", ["passing", "critical"], {}, "impaired 1"],
-  ["one is late, and out", ["passing", "passing"], { Instances: [{ Node: "N", ID: "0", InDNS: false }] }, "impaired 1"],
-  ["the only one is late, and stays", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "warning 1"],
+  ["one is slow, and out", ["passing", "passing"], { Instances: [{ Node: "N", ID: "0", InDNS: false }] }, "impaired 1"],
+  ["the only one is slow, and stays", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "warning 1"],
   ["gossip takes the last one out", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],
   ["the catalog has caught up", ["critical"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],
   ["a guard keeps it", ["critical"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "critical 1"],

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -176,7 +177,7 @@ func (e *event) cells() []string {
 	if e.from != "" {
 		change = e.from + " → " + e.to
 	}
-	output := terminal.Gist(firstLine(e.output))
+	output := cmp.Or(terminal.ShortCause(e.output), firstLine(e.output))
 	return []string{e.at.Format(timeLayout), terminal.OneLine(service), terminal.OneLine(where), terminal.OneLine(e.check), change, output}
 }
 
@@ -218,7 +219,7 @@ func (m *Model) checkLines(i *instance, limit int) []string {
 			text += ", of the node"
 		}
 		lines = append(lines, m.paint.draw(styleOf(c.level), terminal.Clip(text, m.width)))
-		for line := range strings.Lines(strings.TrimSpace(terminal.Printable(c.output))) {
+		for line := range strings.Lines(strings.TrimSpace(terminal.Printable(terminal.RewordFlaky(c.output)))) {
 			for rest := strings.TrimRight(line, " \n"); rest != "" && len(lines) < limit; {
 				var head string
 				head, rest = terminal.Cut(rest, m.width-len(indent))
