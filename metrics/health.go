@@ -113,7 +113,7 @@ func serviceFamilies(services []Service, dc *dto.LabelPair, limit int) []*dto.Me
 	inDNS := gauges("muster_service_instances_in_dns",
 		"Instances that DNS may answer with, also critical ones that a guard keeps. Only on servers.")
 	late := gauges("muster_service_instances_late",
-		"Passing or warning instances whose probe is overdue or whose errors keep returning, in DNS or not. Only on servers.")
+		"Passing or warning instances that are slow or flaky, in DNS or not. Only on servers.")
 	status := gauges("muster_service_status",
 		"2 (down) if all instances fail, 1 (degraded) if more than half do, else 0 (up). Those in maintenance do not count. Only on servers.")
 	unnamed := gauges("muster_services_unnamed",

@@ -38,7 +38,7 @@ groups:
           label_replace(muster_service_instances_late > bool 0, "service", "$1", "exported_service", "(.+)")
           and on (job, cluster, instance) muster:current_server)
 
-      # 1 if an instance is critical, late, or out of DNS for any other reason than maintenance.
+      # 1 if an instance is critical, slow, flaky, or out of DNS for any other reason than maintenance.
       - record: muster:service_impaired
         expr: >-
           max by (job, cluster, datacenter, service) (label_replace(
@@ -123,15 +123,15 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceflapping"
 
       - alert: MusterServiceLate
-        # An instance that fails some of its probes is late and critical in turn. The last term drops a removed service.
+        # An instance that fails some of its probes is flaky and critical in turn. The last term drops a removed service.
         expr: >-
           avg_over_time(muster:service_impaired[5m]) > 0.5 and avg_over_time(muster:service_late[5m]) > 0.2
           and muster:service_late
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.datacenter }}: Instances of {{ $labels.service }} are slow, or fail some of their probes"
-          description: "DNS leaves them out while enough others are prompt. muster why {{ $labels.service }} names them."
+          summary: "{{ $labels.datacenter }}: Instances of {{ $labels.service }} are slow or flaky"
+          description: "DNS leaves them out while enough others do better. muster why {{ $labels.service }} names them."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicelate"
 
       - alert: MusterServiceImpaired

@@ -45,7 +45,7 @@ shows "$all_well"
 
 step 'all hang: they stay until the timeout'
 touch a.hangs b.hangs c.hangs
-# The first to be late leaves DNS until the second is late too.
+# The first to be slow leaves DNS until the second is slow too.
 late() { api server /metrics | awk '/^muster_service_instances_late.*service="web"/ { print $2 }'; }
 is 3 late
 shows "$all_well"

@@ -134,8 +134,8 @@ fires 'nobody is promoted' 'no-primary:2400' MusterTagVacant/db
 fires 'a crash loop' "$(repeat 10 'crashed:45 healthy:30')" MusterServiceFlapping/solo
 fires 'one of two stays dead' 'one-dead:2100' MusterServiceImpaired/web
 fires 'one of two is in a crash loop' "$(repeat 30 'one-dead:45 healthy:30')" MusterServiceImpaired/web
-fires 'an instance stays late' 'late:300' MusterServiceLate/web
-fires 'an instance relapses' "$(repeat 7 'late:30 one-dead:15 healthy:15')" MusterServiceLate/web
+fires 'an instance stays slow' 'late:300' MusterServiceLate/web
+fires 'an instance is flaky' "$(repeat 7 'late:30 one-dead:15 healthy:15')" MusterServiceLate/web
 fires 'a host never returns' 'drained:15 client-off:2400' MusterDown MusterAgentFailed
 fires 'the quorum is lost' 'no-quorum:600' MusterNoLeader MusterDown MusterAgentFailed
 fires 'the last server dies too' 'no-quorum:60 all-dead:900' MusterNoLeader MusterDown

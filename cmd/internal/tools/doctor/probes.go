@@ -8,7 +8,8 @@ import (
 	"muster/catalog/api"
 )
 
-// checkProbes reports the fast checks that are late, or that overtax their targets. It reports nothing if there are none.
+// checkProbes reports the fast checks that are slow or flaky, or that overtax their targets. It reports nothing if there
+// are none.
 func checkProbes(ctx context.Context, c *agentInfo) []Finding {
 	checks, err := c.Agent.AgentStandings(ctx, "")
 	if err != nil {
@@ -21,15 +22,15 @@ func evaluateLateness(checks []api.CheckStanding) []Finding {
 	var late []string
 	for _, k := range checks {
 		if k.Late {
-			late = append(late, k.CheckID)
+			late = append(late, k.CheckID+" is "+catalog.LateCause(k.LateCause).Word())
 		}
 	}
 	if late == nil {
 		return nil
 	}
 
-	return warn("`muster why SERVICE` says whether their probes are slow, or some fail",
-		"DNS prefers other instances, because these checks are late: %s", shortList(late))
+	return warn("`muster why SERVICE` says what their probes see",
+		"DNS prefers other instances, because of these checks: %s", shortList(late))
 }
 
 func evaluateStrain(checks []api.CheckStanding) []Finding {

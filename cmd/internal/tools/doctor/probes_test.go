@@ -25,8 +25,8 @@ func TestProbesThatOvertaxTheirTargets(t *testing.T) {
 }
 
 func TestLateChecks(t *testing.T) {
-	found := evaluateLateness([]api.CheckStanding{{CheckID: "db"}, {CheckID: "web", Late: true}})
-	if len(found) != 1 || found[0].Level != Warn || !strings.HasSuffix(found[0].Text, "are late: web") {
+	found := evaluateLateness([]api.CheckStanding{{CheckID: "db"}, {CheckID: "web", Late: true, LateCause: "relapse"}})
+	if len(found) != 1 || found[0].Level != Warn || !strings.HasSuffix(found[0].Text, "checks: web is flaky") {
 		t.Errorf("%v, want one warning about web", found)
 	}
 }
