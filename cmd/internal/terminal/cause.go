@@ -3,9 +3,6 @@ package terminal
 import (
 	"regexp"
 	"strings"
-
-	"muster/catalog"
-	"muster/catalog/health"
 )
 
 // The web UI has the same rules, in catalog/httpapi/ui/static/health.js. probes/testdata/outputs.json tests both.
@@ -16,12 +13,17 @@ var (
 	agentsReason = regexp.MustCompile(`^((?:killed:|exit status|signal:|TTL expired:) .*?)\. (?:Output|Last output):`)
 )
 
-const lastFailure = "flaky, last failure: "
+const (
+	// An agent starts the output of a flaky check with flakyHeader and a line break. That line is meant for 0.5.0.
+	flakyHeader = "relapse: it fails some of its probes. The last error:"
+	flaky       = "flaky: it fails some of its probes"
+	lastFailure = "flaky, last failure: "
+)
 
 // ShortCause says in one line why a check with this output fails. It returns "" for several lines that are not from a
 // probe: a script's first line may well be "OK: connected".
 func ShortCause(output string) string {
-	if failure := health.PlainOutput(output); failure != output {
+	if failure, isFlaky := strings.CutPrefix(output, flakyHeader+"\n"); isFlaky {
 		return flakyCause(failure)
 	}
 
@@ -50,14 +52,12 @@ func flakyCause(failure string) string {
 	if cause := ShortCause(failure); cause != "" {
 		return lastFailure + cause
 	}
-	return catalog.Flaky.Describe()
+	return flaky
 }
 
-// RewordFlaky replaces the first line of a flaky check's output, which is meant for 0.5.0. text may also quote that line
-// alone, as an event of the history does.
+// RewordFlaky replaces the first line of a flaky check's output. text may also quote that line alone, as an event of
+// the history does.
 func RewordFlaky(text string) string {
-	header := health.FlakyOutput("")
-
-	text = strings.Replace(text, header, lastFailure, 1)
-	return strings.Replace(text, strings.TrimSpace(header), catalog.Flaky.Describe(), 1)
+	text = strings.Replace(text, flakyHeader+"\n", lastFailure, 1)
+	return strings.Replace(text, flakyHeader, flaky, 1)
 }

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"testing"
-
-	"muster/catalog/health"
 )
 
 func TestShortCauseOfRealOutputs(t *testing.T) {
@@ -28,7 +26,7 @@ func TestShortCauseOfRealOutputs(t *testing.T) {
 
 func TestRewordFlaky(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
-		{"an output", health.FlakyOutput("503\nbody"), "flaky, last failure: 503\nbody"},
+		{"an output", flakyHeader + "\n503\nbody", "flaky, last failure: 503\nbody"},
 		{
 			"an event that quotes its first line",
 			`check "c" warning: relapse: it fails some of its probes. The last error:`,
