@@ -163,8 +163,8 @@ var actions = map[string]map[string]action{
 		"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
 		"service":     (*cluster).service,     // the same for all instances of the service Name
 		"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
-		"hang":        (*cluster).hang,        // At, Instance with a fast check; it answers no request for Time
-		"relapse":     (*cluster).relapse,     // the same, but every other request fails
+		"hang":        (*cluster).hang,        // At, Instance with a fast check; it answers no request for Time, and is flaky at To
+		"flaky":       (*cluster).flaky,       // At, such an Instance; every other request gets an error for Time, or the Value reset
 		"errors":      (*cluster).failProbes,  // the same, but every request fails
 		"promote":     (*cluster).promote,     // At, Instance with TagRules; it claims the exclusive tag, or with Off no longer
 		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it

@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -8,56 +10,92 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// steadyHosts returns the hosts of a step at which its instance has a fast check that works. It waits until their agents
-// know how long a probe usually takes, and have forgotten earlier errors.
-func (c *cluster) steadyHosts(s plan.Step) (hosts []*host) {
-	for _, h := range c.named(s.At) {
-		r, exists := h.instances()[s.Instance]
-		if exists && r.check == "fast" && h.answers() && c.mustSucceed(h) && h.backends[r.ID].status != model.Critical {
+// workingHosts returns those of the named hosts at which an instance has a fast check that works.
+func (c *cluster) workingHosts(names, instance string) (hosts []*host) {
+	for _, h := range c.named(names) {
+		r, exists := h.instances()[instance]
+		if exists && r.Fast && h.answers() && c.mustSucceed(h) && h.backends[r.ID].status != model.Critical {
 			hosts = append(hosts, h)
 		}
-	}
-
-	if len(hosts) > 0 {
-		c.observe(3 * time.Second)
 	}
 	return hosts
 }
 
-// hang lets an instance with a fast check answer nothing at some hosts, for less than its timeout. The model expects
-// that only DNS changes, so the usual checks cover statuses, locks and roles.
+// steadyHosts returns the working hosts of a step. It waits until their agents know how long a probe usually takes, and
+// have forgotten earlier failures.
+func (c *cluster) steadyHosts(s plan.Step) []*host {
+	hosts := c.workingHosts(s.At, s.Instance)
+	if len(hosts) > 0 {
+		c.observe(model.ForgetTime)
+	}
+	return hosts
+}
+
+// hang lets an instance with a fast check answer nothing at some hosts, for less than its timeout. At the other hosts of
+// To, it is flaky meanwhile. The model expects that only DNS changes, so the usual checks cover statuses, locks and roles.
 func (c *cluster) hang(s plan.Step) bool {
 	hosts := c.steadyHosts(s)
 	if len(hosts) == 0 {
 		return false
 	}
 
+	beside := slices.DeleteFunc(c.workingHosts(s.To, s.Instance), func(h *host) bool { return slices.Contains(hosts, h) })
+	endTurns := func() {}
+	if len(beside) > 0 {
+		endTurns = c.failByTurns(beside, s)
+		c.observe(model.FlakyTime)
+	}
+
 	until := time.Now().Add(time.Duration(s.Time))
 	for _, h := range hosts {
 		h.backends[s.Instance].hangsUntil.Store(&until)
-		c.world.Hangs(h.Label, s.Instance, until)
+		c.world.Hangs(h.Label, s.Instance)
 	}
-	c.observe(time.Until(until) + time.Second)
+	c.observe(time.Until(until))
+
+	for _, h := range hosts {
+		c.world.HangEnds(h.Label, s.Instance)
+	}
+	c.observe(2 * time.Second)
+
+	endTurns()
 	return true
 }
 
-// relapse is like hang, but the instance answers every other request with an error.
-func (c *cluster) relapse(s plan.Step) bool {
+// flaky is like hang, but the instance fails every other request.
+func (c *cluster) flaky(s plan.Step) bool {
+	if time.Duration(s.Time) < model.FlakyTime {
+		return false
+	}
+
 	hosts := c.steadyHosts(s)
 	if len(hosts) == 0 {
 		return false
 	}
 
-	until := time.Now().Add(time.Duration(s.Time))
-	for _, h := range hosts {
-		h.backends[s.Instance].errors.Store(&errorReplies{every: 2, until: until})
-		c.world.Relapses(h.Label, s.Instance, until)
-	}
-	c.observe(time.Until(until) + 4*time.Second)
+	end := c.failByTurns(hosts, s)
+	c.observe(time.Duration(s.Time))
+	end()
 	return true
 }
 
-// failProbes lets an instance with a fast check answer every request with an error for a while.
+// failByTurns lets the instance of a step fail every other request. end stops that, and waits until it is sound.
+func (c *cluster) failByTurns(hosts []*host, s plan.Step) (end func()) {
+	for _, h := range hosts {
+		h.backends[s.Instance].failures.Store(&failures{every: 2, resets: s.Value == plan.Reset})
+		c.world.FailsByTurns(h.Label, s.Instance)
+	}
+
+	return func() {
+		for _, h := range hosts {
+			h.backends[s.Instance].failures.Store(nil)
+			c.world.TurnsEnd(h.Label, s.Instance)
+		}
+		c.observe(model.ForgetTime)
+	}
+}
+
+// failProbes lets an instance with a fast check fail every request for a while.
 func (c *cluster) failProbes(s plan.Step) bool {
 	hosts := c.steadyHosts(s)
 	if len(hosts) == 0 {
@@ -65,14 +103,17 @@ func (c *cluster) failProbes(s plan.Step) bool {
 	}
 
 	lasts := time.Duration(s.Time)
+	resets := s.Value == plan.Reset
 	before := map[*host]model.Status{}
 	for _, h := range hosts {
 		b := h.backends[s.Instance]
 		before[h] = b.status
 		b.status = model.Critical
-		b.errors.Store(&errorReplies{every: 1, until: time.Now().Add(time.Hour)})
+		b.failures.Store(&failures{every: 1, resets: resets})
 
-		c.world.RepliesWithErrors(h.Label, s.Instance, lasts)
+		if !resets {
+			c.world.RepliesWithErrors(h.Label, s.Instance, lasts)
+		}
 		c.registered(h)
 	}
 	c.observe(lasts)
@@ -80,26 +121,34 @@ func (c *cluster) failProbes(s plan.Step) bool {
 	for _, h := range hosts {
 		b := h.backends[s.Instance]
 		b.status = before[h]
-		b.errors.Store(nil)
+		b.failures.Store(nil)
 		c.registered(h)
 	}
 	c.observe(4 * time.Second)
 	return true
 }
 
-// errorReplies says which requests of a backend fail: the first, and then one in every so many.
-type errorReplies struct {
+// failures says which requests of a backend fail: the first, and then one in every so many.
+type failures struct {
 	every    int64
-	until    time.Time
+	resets   bool // a failure ends the connection without a reply
 	requests atomic.Int64
 }
 
-// failsNext counts a request. With nil, none fails.
-func (e *errorReplies) failsNext() bool {
-	if e == nil || time.Now().After(e.until) {
+// strike counts a request, and fails it if its turn has come. It reports whether it has. With nil, none fails.
+func (f *failures) strike(w http.ResponseWriter) bool {
+	if f == nil {
 		return false
 	}
 
-	earlier := e.requests.Add(1) - 1
-	return earlier%e.every == 0
+	earlier := f.requests.Add(1) - 1
+	if earlier%f.every != 0 {
+		return false
+	}
+
+	if f.resets {
+		panic(http.ErrAbortHandler)
+	}
+	w.WriteHeader(http.StatusServiceUnavailable)
+	return true
 }

@@ -31,6 +31,7 @@ func (c *cluster) newRegistration(s plan.Step) registration {
 		Priority: cmp.Or(s.Priority, 1), Weight: cmp.Or(s.Weight, 1), TTL: s.TTL, Notes: s.Notes + strings.Repeat("<", s.LongNotes),
 		Port:     7100 + 100*slices.Index(plan.Services, parts[0]) + 10*slices.Index(plan.Sources, r.source) + slices.Index(plan.Checks, r.check),
 		Interval: map[string]time.Duration{"tcp": time.Second, "http": time.Second, "fast": time.Second, "slow": 10 * time.Second}[r.check],
+		Fast:     r.check == "fast" && !s.Unchecked,
 	}
 	r.Version, r.WANPort = fmt.Sprint(1+s.Version), 1+s.WANPort
 	if plan.IsExternal(r.source) {

@@ -360,7 +360,7 @@ type backend struct {
 	unreported bool // the agent has not taken its last report
 	warns      atomic.Bool
 	hangsUntil atomic.Pointer[time.Time]
-	errors     atomic.Pointer[errorReplies]
+	failures   atomic.Pointer[failures]
 	listeners  []net.Listener
 }
 
@@ -381,10 +381,10 @@ func (b *backend) listen(h *host) {
 			if until := b.hangsUntil.Load(); until != nil {
 				time.Sleep(time.Until(*until))
 			}
-			switch {
-			case b.errors.Load().failsNext():
-				w.WriteHeader(http.StatusServiceUnavailable)
-			case b.warns.Load():
+			if b.failures.Load().strike(w) {
+				return
+			}
+			if b.warns.Load() {
 				w.WriteHeader(http.StatusTooManyRequests)
 			}
 		}))

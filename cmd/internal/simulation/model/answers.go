@@ -204,7 +204,7 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 	possibly := func(s state) bool { return selected(s) && (s.healthy(at.OnlyPassing) || mayKeep && s.critical()) }
 	e.Exists, e.Absent = oneAlways(instances, surely), q.Kind == ServiceName && !oneSometimes(instances, possibly)
 	e.Exists = e.Exists || (in != stale && w.staysFilled(q))
-	surely, possibly = yieldLate(instances, surely, possibly) // that empties no name
+	surely, possibly = yieldToBetter(instances, surely, possibly) // that empties no name
 	e.TTLs = ttlsOf(instances, surely, possibly)
 
 	// yield leaves an instance out if one that precedes it is in, and counts.

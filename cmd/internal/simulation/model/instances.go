@@ -42,6 +42,8 @@ type Definition struct {
 	Notes       string // of the check
 	// Interval is how long its check takes to notice a change of the backend.
 	Interval time.Duration
+	// Fast is set if its check has no interval, and so follows the default rules.
+	Fast bool
 	// Revocable is set if it is registered with the token that Revoked revokes.
 	Revocable bool
 }
@@ -111,7 +113,9 @@ type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
 	badCheck    fact[bool] // it has a second check, which is critical
-	late        fact[bool] // its probe is overdue, or its errors keep returning
+	grade       fact[grade]
+	recovered   time.Time  // when its last outage ended; only with a fast check
+	failsAgain  bool       // that or the present outage has begun soon after another
 	keepsLocks  time.Time  // until then, its failure ends no session
 	claims      fact[bool] // the check of PrimaryTag passes
 	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
@@ -131,7 +135,7 @@ func (w *World) node(label, dc string) *node {
 func (n *node) facts() []anyFact {
 	all := []anyFact{&n.row, &n.check, &n.maintenance}
 	for _, i := range n.instances {
-		all = append(all, &i.definition, &i.status, &i.badCheck, &i.late, &i.claims, &i.maintenance)
+		all = append(all, &i.definition, &i.status, &i.badCheck, &i.grade, &i.claims, &i.maintenance)
 	}
 	return all
 }
@@ -194,6 +198,7 @@ func (w *World) change(i *instance, now Registration) {
 	if now.Definition == nil {
 		return
 	}
+	i.countOutages(was, now)
 	if now.Maintenance != was.Maintenance || was.Definition == nil {
 		now.Maintenance.record(&i.maintenance)
 	}
@@ -286,7 +291,7 @@ type state struct {
 	maintenance bool   // its own, its node's, or a hold
 	onlyHeld    bool   // a hold is its only maintenance
 	unproven    bool   // it may fail a new check, and has passed none
-	late        bool
+	grade       grade
 }
 
 // statuses returns what the checks of a node may say together.
@@ -324,7 +329,7 @@ func (w *World) states(dc, service string, in view) (all [][]state) {
 		for _, i := range n.instances {
 			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
 			if n.datacenter == dc && (ever || service == "") {
-				all = append(all, named(service, i.withLateness(in, w.withRuleTags(label, i, in, w.statesOf(n, i, in)))))
+				all = append(all, named(service, i.withGrades(in, w.withRuleTags(label, i, in, w.statesOf(n, i, in)))))
 			}
 		}
 	}

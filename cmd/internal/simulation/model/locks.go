@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// confirmTime is how long a check fails before its sessions end. A shorter failure may be a restart.
+// confirmTime is how long a check fails before its sessions end. A shorter failure may be a restart. The count
+// begins when all agents surely have the failure. That covers the second by which a fast check may confirm it later.
 const confirmTime = 2*time.Second + 2*ChangeTime
 
-// errorTime is how long the error replies to a fast check end no session.
+// errorTime is how long the error replies to a fast check end no session. A reset is no reply.
 const errorTime = 5 * time.Second
 
 // Lock names a key that one session holds. The session ends with its node, and with one check on it.
