@@ -15,6 +15,7 @@ new_hosts() {
   program[old]=$1 management=''
   mkdir "$work"
   for host in s1 s2 s3; do configure $host autopilot '"autopilot": {"server_stabilization_time": "1s"}'; done
+  configure s1 transfer '"dns_config": {"transfer": {"networks": ["127.0.0.0/8"]}}'
 }
 
 remove_hosts() {

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh and rolling.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, fast.sh and rolling.sh
 # Every agent of an enrolled cluster is upgraded under load, and goes back with all that was written.
 # That needs max_level only if the new program has a higher level.
 
@@ -9,6 +9,8 @@ kept_level() {
   if level_rises; then
     upgrade_and_keep_level
     take_all_back
+    heal_fast_service
+    stop_fast_service
     finish_second_upgrade
   else
     upgrade_at_same_level
@@ -32,6 +34,7 @@ upgrade_and_keep_level() {
   step 'all agents are upgraded, and only s3 has max_level'
   upgrade_with_max_level s3
   for host in s2 s1 c1 c2; do switch $host new; done
+  start_fast_service
   await_load
   expect_kept_level
 
@@ -41,12 +44,13 @@ upgrade_and_keep_level() {
   halt_host s3
   lead s2
   write_everything
-  expect_new_feature_off
   expect_kept_level s1 s2 c1
   boot s3 new
   await 90 'the cluster is healthy' at s1 operator autopilot health
   await_load
   expect_kept_level
+
+  expect_new_feature_off
 }
 
 take_all_back() {
@@ -101,20 +105,36 @@ write_everything() {
   is "${ip[c1]}" query c2 web.service
 }
 
-# Below level 8, an instance that hangs stays in DNS until its check times out.
+# Below level 9, the servers store neither why a check is late, nor that a drain is over. An agent that insisted on these
+# would send them again and again.
 expect_new_feature_off() {
-  if old_knows_lateness; then return; fi
-  start_fast_service
+  step 'slow and flaky rank alike, and no write repeats'
+  is 'fast1=relapse fast2=relapse' causes at s1
+  is 192.0.2.3 query s1 second.fast.service
 
-  kill -STOP "${backends[0]}"
-  if poll 5 192.0.2.2 query s1 fast.service; then fail "an instance is late at level $old_level"; fi
-  is 2 count_addresses c1 fast.service
+  hang_fast1
+  is 'fast1=slow fast2=relapse' causes at s1
+  is 3 count_addresses s1 fast.service
 
-  kill -CONT "${backends[0]}"
-  stop_fast_service
+  drain_and_return at c1 fast1
+  is true maintenance_of c1 fast1 .DrainOver
+  is 192.0.2.3 query s1 fast.service
+
+  pause_load
+  await 30 'the log comes to rest' log_rests_for 5
+  resume_load
 }
 
-# contents prints what the servers and a client hold, without the rows that the load changes.
+# log_rests_for SECONDS
+log_rests_for() {
+  local before
+  before=$(last_log_index) || return
+  sleep "$1"
+  gives "$before" last_log_index
+}
+last_log_index() { request s1 /v1/agent/self | jq -er .Stats.raft.last_log_index; }
+
+# contents prints what the servers and a client hold, without the rows that the load or the faults change.
 contents() {
   local path
   for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/hosts; do
@@ -123,6 +143,6 @@ contents() {
   request s1 /v1/operator/enrolment/invitations | jq -S 'del(.[].Created)' # 0.4.0 stores that field, but does not show it
   read_json s1 /v1/catalog/service/pool '.[] | [.Node, .ServiceID, .ServiceAddress] | @tsv'
   request c1 /v1/agent/services | jq -S .
-  read_json c1 /v1/agent/checks '.[] | [.CheckID, .Status] | @tsv'
+  read_json c1 /v1/agent/checks '.[] | select(.ServiceName != "fast") | [.CheckID, .Status] | @tsv'
 }
 has_contents() { contents | diff "$1" -; }

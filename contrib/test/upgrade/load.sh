@@ -85,6 +85,16 @@ await_load() {
 }
 served() { tail -n "+$(($3 + 1))" "$work/$1" | has "^$2/"; }
 
+# pause_load lets no new round start, so that the zone and the log show only other changes. resume_load ends that.
+pause_load() {
+  local host
+  for host in "${loaded[@]}"; do : >"$work/$host.up"; done
+}
+resume_load() {
+  local host
+  for host in "${loaded[@]}"; do echo "${pid[$host]}" >"$work/$host.up"; done
+}
+
 # stop_load: fails if a request has failed, or if a write or the lock is lost.
 stop_load() {
   await_load

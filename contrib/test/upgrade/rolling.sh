@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh and load.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh and fast.sh
 # An enrolled cluster of three servers and two clients is upgraded under load.
 
 rolling() {
@@ -6,8 +6,11 @@ rolling() {
   start_load c1 c2 s1 s2 s3
   go_back_before_the_level_rises
   upgrade_servers
+  start_fast_service # its instances become flaky during the next step
   use_new_level_beside_old_client
-  be_late_beside_old_client
+  hang_beside_flaky_instance
+  mix_commands_and_agents
+  take_waiting_agent_back
   upgrade_last_client
   take_client_back
   stop_load
@@ -84,56 +87,68 @@ use_new_level_beside_old_client() {
   await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
 }
 
-# web_server ADDRESS PORT is a Python program. Unlike "-m http.server", it looks up no host name.
-web_server='
-import http.server, socketserver, sys
-socketserver.TCPServer.allow_reuse_address = True # an earlier scenario leaves connections in TIME_WAIT
-socketserver.TCPServer((sys.argv[1], int(sys.argv[2])), http.server.SimpleHTTPRequestHandler).serve_forever()'
+# Up to 0.5.0, slow and flaky rank alike. So an old client keeps all three instances, because two are slow or flaky.
+hang_beside_flaky_instance() {
+  local host before
+  step 'a hang beside a flaky instance leaves the answers of new agents, and the zone'
+  pause_load
+  is 'fast1=relapse fast2=relapse' causes at s1
+  is '192.0.2.1 192.0.2.2 192.0.2.3' fast_in_zone
+  before=$(serial_of_transfer)
 
-# register_fast HOST N PORT: registers an instance of the service fast. Its check asks a port of the host.
-register_fast() {
-  local check="{\"HTTP\": \"http://${ip[$1]}:$3/\", \"Timeout\": \"5m\"}"
-  write_json "$1" /v1/agent/service/register "{\"Name\": \"fast\", \"ID\": \"fast$2\", \"Address\": \"192.0.2.$2\", \"Check\": $check}"
-}
+  # fast1 only turns from flaky to slow, so nothing but the new order can move the serial.
+  hang_fast1
+  for host in s1 c1; do is '192.0.2.2 192.0.2.3' query $host fast.service; done
+  is '192.0.2.2 192.0.2.3' fast_in_zone
+  [ "$(serial_of_transfer)" -gt "$before" ] || fail "the zone has changed, but its serial is still $before"
+  is 3 read_json s1 '/v1/health/service/fast?passing' length
+  resume_load
 
-# start_fast_service: c1 gets two instances of the service fast. It sets backends to their pids.
-start_fast_service() {
-  local n
-  backends=()
-  for n in 1 2; do
-    spawn "backend$n" python3 -c "$web_server" "${ip[c1]}" "808$n"
-    backends+=($!)
-    register_fast c1 $n "808$n"
-  done
-  is 2 count_addresses s1 fast.service
-}
-
-stop_fast_service() {
-  local n
-  for n in 1 2; do write_json c1 "/v1/agent/service/deregister/fast$n" ''; done
-  stop "${backends[@]}"
-}
-
-old_knows_lateness() { [ "$old_level" -ge 8 ]; }
-
-be_late_beside_old_client() {
-  step 'a late instance leaves the answers of agents that know lateness, and returns after its agent goes back'
-  start_fast_service
-
-  kill -STOP "${backends[0]}"
-  is 192.0.2.2 query s1 fast.service
-  is 192.0.2.2 query c1 fast.service
-  if old_knows_lateness; then
-    is 192.0.2.2 query c2 fast.service
-  else
-    is 2 count_addresses c2 fast.service
-  fi
-  is 2 read_json s1 '/v1/health/service/fast?passing' length
+  step 'an old client ranks both alike, and leaves out each of them alone'
   expect_no_alarm c1 c2
+  is 3 count_addresses c2 fast.service
+  is 192.0.2.3 query c2 first.fast.service
+  is 192.0.2.3 query c2 second.fast.service
+}
+
+# fast_in_zone transfers the zone, and prints the addresses of the service fast. serial_of_transfer prints its serial.
+fast_in_zone() {
+  dig "@${ip[s1]}" -p 8600 +noall +answer +onesoa axfr consul >"$work/zone"
+  awk '$1 == "fast.service.consul." && $4 == "A" { print $5 }' "$work/zone"
+}
+serial_of_transfer() { awk '$4 == "SOA" { print $7 }' "$work/zone"; }
+
+mix_commands_and_agents() {
+  step 'old commands work at new agents, and new commands at old agents'
+  is 'fast2 fast3' answered at_old s1
+  is 'service:fast1 service:fast2' late_checks at_old c1
+  drain_and_return at_old c1 fast3
+
+  is 'fast1 fast2 fast3' answered at c2
+  is passing json '.[].Status' at c2 checks -service web
+  drain_and_return at c2 web
+  expect_web s1
+}
+
+take_waiting_agent_back() {
+  step 'an agent goes back while one instance is flaky, and another waits after a drain'
+  if old_waits_after_drain; then
+    await 60 'the old command notices that its drain has ended' notices_early_end at_old
+  else
+    drain_and_return at c1 fast1
+  fi
+  is true maintenance_of c1 fast1 .DrainOver
+  is fast1 waiting at s1
+  is 'fast1=slow fast2=relapse' causes at s1
 
   switch c1 old
-  kill -CONT "${backends[0]}"
-  is 2 count_addresses s1 fast.service
+  if old_waits_after_drain; then
+    await 60 'the new command notices that its drain has ended' notices_early_end at
+  fi
+
+  heal_fast_service
+  is '' causes at s1
+  is '' waiting at s1
   is 1s read_json c1 /v1/agent/checks '."service:fast1".Interval'
 
   switch c1 new

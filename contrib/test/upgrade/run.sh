@@ -15,11 +15,12 @@ setup ''
 . contrib/test/lib/hosts.sh
 . contrib/test/upgrade/hosts.sh
 . contrib/test/upgrade/load.sh
+. contrib/test/upgrade/fast.sh
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
 
-lower_release=2cdca254
+lower_release=2f50c71c
 from=("$last_release" ${UPGRADE_FULL:+"$lower_release"})
 for release in "${from[@]}"; do
   step "build $release"
