@@ -132,11 +132,10 @@ func TestFastCheck(t *testing.T) {
 		{"each slowness ends with a prompt reply", def{}, "3*ok 2s ok 2s ok", "4.25:slow 5:passing 7.25:slow 8:passing"},
 
 		{"after a restart, a slower pace is usual within 20 s", def{}, "40*ok 2*refused 2s", "40.15:unconfirmed 43:slow 59:passing"},
-		{"also behind a proxy that resets", def{}, "40*ok 2*reset 2s", "40.15:unconfirmed 43:slow 59:passing"},
 		{"and after errors at its start", def{}, "40*ok 2*refused 2*503 2s", "40.15:unconfirmed 45:slow 61:passing"},
 		{"but not once the new program has been prompt", def{}, "40*ok 2*refused ok 2s", "40.15:unconfirmed 41:passing 43.25:slow 644:passing"},
 		{"errors are no restart", def{}, "40*ok 2*503 2s", "40.15:unconfirmed 43:slow 643:passing"},
-		{"nor is one reset", def{}, "40*ok reset 2s", "41.4:slow 642.15:passing"},
+		{"nor are resets", def{}, "40*ok 2*reset 2s", "40.15:unconfirmed 43:slow 643:passing"},
 		{"nor is a probe that was cut short", def{}, "40*ok 2*1h 2s", "41.25:slow 50:unconfirmed 52.25:critical 54.25:slow 654.25:passing"},
 
 		{"a check with an interval is never slow", def{Interval: time.Second, Timeout: 10 * time.Second}, "3*ok 1h", "13:critical"},

@@ -89,8 +89,9 @@ func (s *slowness) probed(a attempt, status catalog.Status, now time.Time) {
 	case succeeded(a.Status) && s.hasLasted(now) && a.showsPace():
 		s.durations = nil
 		s.learn(a)
-	case a.Unanswered && !a.timedOut && !overdue:
-		// The watch sees no socket on another host, or behind the proxy of a container. Those refuse or reset instead.
+	case a.Refused:
+		// The watch sees no socket on another host, or behind NAT. A reset is no restart: an overloaded instance is
+		// often slow and resets some connections, and must stay out.
 		s.restart(now)
 	}
 
