@@ -102,7 +102,7 @@ func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 			st.criticalSince = res.Seen
 		}
 	}
-	st.failure = old.failure.after(res)
+	st.failure = old.failure.after(res, time.Now())
 
 	row.Status = res.Status
 	row.Condition = res.Condition
@@ -150,24 +150,25 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	if !sameLateness(st.row, old.row) {
 		statusChanged = true
 	}
-	if statusChanged || st.row.Output != old.row.Output {
+	newOutput := st.row.Output != old.row.Output
+	if statusChanged || newOutput {
 		s.journal.save(st, statusChanged)
+	}
+	failsAnew := st.failure != old.failure
+	if statusChanged || newOutput || failsAnew {
 		s.markCheck(st.row)
 	}
 	s.mu.Unlock()
 
-	if statusChanged || st.row.Output != old.row.Output || !old.reported {
+	if statusChanged || newOutput || !old.reported {
 		s.changed.Notify()
 	}
 	switch {
 	case statusChanged && old.isUrgent(res.Status, res.Seen):
 		s.urgent.Notify()
-	case statusChanged, st.row.Explains(old.row):
+	case statusChanged, failsAnew, st.row.Explains(old.row), newOutput && s.cfg.UpdateInterval == 0:
 		s.routine.Notify()
-	case st.row.Output == old.row.Output:
-	case s.cfg.UpdateInterval == 0, st.failure != old.failure:
-		s.routine.Notify()
-	case !catalog.IsTagCheck(checkID): // the catalog has no output of a tag's check
+	case newOutput && !catalog.IsTagCheck(checkID): // the catalog has no output of a tag's check
 		s.newOutput.Notify()
 	}
 	return nil
@@ -184,29 +185,6 @@ func (s *Store) storable(res health.Result) health.Result {
 		res.Condition = ""
 	}
 	return res
-}
-
-// failureKind says whether the target of a failing check has replied. The zero value is for a check that does not fail.
-//
-// A change of only the output waits for [Config.UpdateInterval]. But when a closed port turns into a new version that
-// answers 500, other hosts must not go on showing "connection refused" for minutes. So a new kind sends the output at once.
-type failureKind struct {
-	replied bool
-	since   time.Time
-}
-
-// after returns the kind after a result.
-func (f failureKind) after(res health.Result) failureKind {
-	replied := res.Reply == catalog.Critical
-	switch {
-	case res.Status != catalog.Critical:
-		return failureKind{}
-	case res.Reply.Healthy(): // it waits for a threshold
-		return f
-	case replied == f.replied && !f.since.IsZero():
-		return f
-	}
-	return failureKind{replied: replied, since: time.Now()}
 }
 
 // isUrgent reports whether a result degrades a check that is not flapping.

@@ -148,22 +148,33 @@ func TestANewKindOfFailureSendsItsOutput(t *testing.T) {
 	})
 }
 
-func TestAlternatingFailuresKeepTheLimitOnWrites(t *testing.T) {
+func TestACrashLoopCausesFewWrites(t *testing.T) {
 	inBubble(t, nil, func(b *fixture) {
-		b.store.cfg.UpdateInterval = 5 * time.Minute
+		b.store.cfg.UpdateInterval = time.Hour
 		must(t, b.store.Register(svc("a", fast("c")), false))
 		time.Sleep(time.Second)
 
-		before := b.applied()
-		for n := range 1000 {
-			reply := []catalog.Status{"", catalog.Critical}[n%2]
-			must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Reply: reply, Output: fmt.Sprint(n)}))
-			time.Sleep(10 * time.Millisecond)
+		report := func(reply catalog.Status, output string) {
+			must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Reply: reply, Output: output}))
+			time.Sleep(time.Second)
 		}
 
-		const limit = routineBurst * int(10*time.Second/routinePeriod+1)
-		if writes := b.applied() - before; writes > limit {
-			t.Errorf("%d writes in 10 s, want at most %d", writes, limit)
+		before := b.applied()
+		for range 300 {
+			report("", "refused")
+			report(catalog.Critical, "503")
+		}
+		if writes := b.applied() - before; writes > 20 {
+			t.Errorf("%d writes in ten minutes, want at most 20", writes)
+		}
+
+		for _, lasting := range []health.Result{{Output: "refused"}, {Reply: catalog.Critical, Output: "500"}} {
+			for range maxKindPause/time.Second + 1 {
+				report(lasting.Reply, lasting.Output)
+			}
+			if got := b.state.Snapshot().Check(self.Name, "c").Output; got != lasting.Output {
+				t.Errorf("a minute after the loop has ended in %q, the catalog has %q", lasting.Output, got)
+			}
 		}
 	})
 }
