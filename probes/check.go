@@ -121,7 +121,10 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 	if c.stopped {
 		return false
 	}
-	c.state, counted = c.state.next(res.Result, seen, by, c.thresholds)
+
+	t := c.thresholds
+	t.intermittent = c.flakiness.succeeded
+	c.state, counted = c.state.next(res.Result, seen, by, t)
 	c.lastProbe = catalog.LastProbe{Started: res.start, Result: res.Status}
 	c.refused = res.Refused
 	c.succeeded = c.succeeded || res.Status != catalog.Critical

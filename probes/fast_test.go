@@ -110,6 +110,9 @@ func TestFastCheck(t *testing.T) {
 		{"each failure prolongs that", def{}, "3*ok 4*503 ok 503 5*ok 503 ok", "3.15:unconfirmed 6:passing 7.15:flaky 14:passing"},
 		{"lasting errors of a flaky instance are confirmed", def{}, "3*ok 4*503 ok 503 ok 503",
 			"3.15:unconfirmed 6:passing 7.15:flaky 8.15:unconfirmed 14:critical"},
+		{"its resets get the 5 s of errors", def{}, "3*ok 2*reset ok reset", "3.15:unconfirmed 4:passing 5.15:unconfirmed 11:critical"},
+		{"its closed port does not", def{}, "3*ok 2*reset ok refused", "3.15:unconfirmed 4:passing 5.15:unconfirmed 8:critical"},
+		{"nor does its hang", def{}, "3*ok 2*reset ok 1h", "3.15:unconfirmed 4:passing 6.25:slow 15:unconfirmed 17.25:critical"},
 		{"a hang makes it slow", def{}, "3*ok 4*503 ok 503 ok 3s ok", "3.15:unconfirmed 6:passing 7.15:flaky 9.25:slow 11:flaky 14:passing"},
 
 		{"a threshold comes before the 2 s", def{FailuresBeforeCritical: 2}, "3*ok 503", "4:unconfirmed 6:critical"},

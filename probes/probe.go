@@ -20,6 +20,8 @@ type Result struct {
 	Unanswered bool
 	// Refused says that nothing listens on the target's port.
 	Refused bool
+	// timedOut says that the probe has taken all its time. The [prober] sets it.
+	timedOut bool
 	// RateLimited says that the target has answered with 429.
 	RateLimited bool
 }
@@ -34,6 +36,9 @@ func (r Result) reply() catalog.Status {
 
 // isErrorReply reports whether the target itself has said that it fails.
 func (r Result) isErrorReply() bool { return r.reply() == catalog.Critical }
+
+// isReset reports whether the connection has ended without a reply.
+func (r Result) isReset() bool { return r.Unanswered && !r.Refused && !r.timedOut }
 
 // A probe tests a check's target once. It returns soon after ctx ends, if it can; see [prober].
 // Calls for one check never overlap.

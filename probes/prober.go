@@ -47,8 +47,7 @@ type attempt struct {
 	delay  time.Duration // the rest of its time; see [owndelay]
 	paused bool          // the agent has paused meanwhile
 
-	timedOut bool    // it has taken all its time
-	doubted  *Result // the failure because of which this probe ran, or nil
+	doubted *Result // the failure because of which this probe ran, or nil
 }
 
 func newProber(c *check, fallback time.Duration, open opener) *prober {

@@ -14,7 +14,9 @@ type thresholds struct {
 	warnings  int // failures until passing becomes warning
 	criticals int // failures until critical
 	damping   damping
-	fast      bool // every failure begins as a gap; see [catalog.CheckDefinition.IsFast]
+	// intermittent says that the check has failed and passed within its last probes. It is set for a single result.
+	intermittent bool
+	fast         bool // every failure begins as a gap; see [catalog.CheckDefinition.IsFast]
 }
 
 func thresholdsOf(def *catalog.CheckDefinition) thresholds {
@@ -71,8 +73,12 @@ const (
 )
 
 // confirmsAfter returns how old a gap must be before a failed probe confirms it.
+//
+// A program that resets some connections and answers others still runs too. If it resets half of them, all probes of 2 s
+// fail about twice a minute. It would lose its locks each time, although it is only flaky.
 func (t thresholds) confirmsAfter(failure Result) time.Duration {
-	if t.weighsFailures() && failure.isErrorReply() {
+	stillRuns := failure.isErrorReply() || (t.intermittent && failure.isReset())
+	if t.weighsFailures() && stillRuns {
 		return maxErrorGap
 	}
 	return maxGap

@@ -19,6 +19,7 @@ var goals = []goal{
 	{"a hang beside a flaky instance: seconds in DNS", hangBesideFlaky, secondsInDNS, 3},
 	{"one of three fails half of its requests: lost of 900", ofThree(1, fault{kind: failures, share: 0.5}, 90*sec), lost, 30},
 	{"one resets half of its connections: percent in DNS", ofThree(1, fault{kind: resets, share: 0.5}, 90*sec), percentInDNS, 20},
+	{"the same: failures that end sessions, in five minutes", ofThree(1, fault{kind: resets, share: 0.5}, 300*sec), confirmed, 2},
 	noisyResets,
 	{"a pair sheds load with 503: lost, against no check", sheddingPair, againstNoCheck, 1.25},
 	{"a new version whose /health takes 2 s: seconds out of DNS", slowerVersion, secondsOut, 45},
@@ -40,6 +41,7 @@ func TestGoals(t *testing.T) {
 }
 
 func lost(_ *Incident, o Outcome) float64          { return float64(o.Lost) }
+func confirmed(_ *Incident, o Outcome) float64     { return float64(o.Confirmed) }
 func statusChanges(_ *Incident, o Outcome) float64 { return float64(o.StatusChanges) }
 func secondsInDNS(_ *Incident, o Outcome) float64  { return o.InDNS.Seconds() }
 func percentInDNS(in *Incident, o Outcome) float64 {

@@ -81,6 +81,9 @@ func (c *checkRows) report(checkID string, res health.Result) error {
 	if row.Status != was.Status && now >= 0 {
 		c.host.world.outcome.StatusChanges++
 	}
+	if health.Confirmed(row) && !health.Confirmed(&was) && now >= 0 {
+		c.host.world.outcome.Confirmed++
+	}
 	if row.Status != was.Status || !health.SameConditionInDNS(row, &was) {
 		c.publish(now + propagation)
 	}

@@ -8,7 +8,10 @@ import (
 // Outcome is what one policy makes of one incident.
 type Outcome struct {
 	Requests, Lost int
-	StatusChanges  int // changes of ?passing, which only muster counts
+
+	// Only muster counts these.
+	StatusChanges int // changes of ?passing
+	Confirmed     int // failures that end sessions
 
 	// These are about the first instance, which most incidents affect.
 	InDNS    time.Duration // for how long it is in the answer
