@@ -17,7 +17,7 @@ const (
 	pingInterval = 100 * time.Millisecond
 	// witnessTime is the running time for which a witness tries to reach a member.
 	witnessTime = 400 * time.Millisecond
-	// witnessLimit ends the attempt by the clock. Its last part is the witnessReadTime.
+	// witnessLimit ends the attempt by the clock. Its last part is the witnessReadTime, which is running time again.
 	witnessLimit    = time.Second
 	witnessReadTime = 50 * time.Millisecond
 	// maxPingStreams limits the TCP connections that pings have open or pending. A dead host holds one for seconds.
@@ -73,7 +73,7 @@ func (g *pinger) reachWithID(ctx context.Context, m Member, nodeID string) bool 
 		}
 		select {
 		case <-ctx.Done():
-			return false
+			return len(result) > 0 && <-result // after a stall, both may be ready
 		case <-g.ctx.Done():
 			return false
 		case reached := <-result:
@@ -253,7 +253,7 @@ func (g *pinger) serve(q pingRequest) {
 // every examination. If it is the only one, a dead host would stay in DNS for ever. So the clock sets a limit too.
 //
 // That limit may pass while the witness is stopped, and the member's answer waits in its socket. So the last part of the
-// limit has a timer of its own, which starts only when the witness runs again.
+// limit counts running time again.
 func (g *pinger) reachAsWitness(m Member) bool {
 	ctx, giveUp := context.WithCancel(g.ctx)
 	defer giveUp()
@@ -261,7 +261,10 @@ func (g *pinger) reachAsWitness(m Member) bool {
 	stop := g.cfg.OwnDelay.AfterFunc(witnessTime, giveUp)
 	defer stop()
 
-	limit := time.AfterFunc(witnessLimit-witnessReadTime, func() { time.AfterFunc(witnessReadTime, giveUp) })
+	limit := time.AfterFunc(witnessLimit-witnessReadTime, func() {
+		_ = g.cfg.OwnDelay.Sleep(ctx, witnessReadTime) // an error means that the attempt is over anyway
+		giveUp()
+	})
 	defer limit.Stop()
 
 	return g.reach(ctx, m)

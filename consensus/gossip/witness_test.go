@@ -60,16 +60,21 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// The witness gets no running time at all. It must still report after a second, before the leader starts again.
+// The witness runs a fifth of the time or less. It must still report within the 1.5 s for which the leader waits.
 func TestAStarvedWitnessReportsInTime(t *testing.T) {
+	const ms = time.Millisecond
+
 	for _, row := range []struct {
 		name    string
+		stall   time.Duration // before each 100 ms of running time
 		silence time.Duration // of the member, from the request on
 		reached bool
 	}{
-		{name: "a live member", reached: true},
-		{name: "a member whose answer comes after the usual time", silence: 2 * witnessTime, reached: true},
-		{name: "a dead member", silence: time.Hour},
+		{name: "a live member", stall: 400 * ms, reached: true},
+		{name: "a member whose answer comes after the usual time", stall: 400 * ms, silence: 2 * witnessTime, reached: true},
+		{name: "the limit passes during a stall", stall: 1300 * ms, silence: 1150 * ms, reached: true},
+		{name: "a dead member", stall: 400 * ms, silence: time.Hour},
+		{name: "a dead member, and a long stall", stall: 1300 * ms, silence: time.Hour},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
@@ -87,8 +92,17 @@ func TestAStarvedWitnessReportsInTime(t *testing.T) {
 					return from.Addr() == member && time.Now().Before(answersFrom)
 				}})
 
-				ctx, cancel := context.WithTimeout(t.Context(), 1100*time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), 1500*ms)
+				var starving sync.WaitGroup
+				defer starving.Wait()
 				defer cancel()
+
+				starving.Go(func() {
+					for ctx.Err() == nil {
+						witness.Stall(row.stall)
+						time.Sleep(100 * ms)
+					}
+				})
 
 				reached, reported := pools[0].AskWitness(ctx, "c1", "c2", false)
 				if !reported || reached != row.reached {
