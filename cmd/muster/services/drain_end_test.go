@@ -66,3 +66,14 @@ func TestWhyNamesTheAwaitedChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherMaintenanceComesBeforeTheAwaitedChecks(t *testing.T) {
+	instance := api.ExplainedInstance{Verdict: "maintenance", Checks: []api.ExplainedCheck{
+		{Type: "maintenance", Against: true, OfNode: true, Notes: "disk swap"},
+		{Type: "maintenance", Against: true, DrainOver: true},
+		{CheckID: "deep", Awaited: true},
+	}}
+	if got := whyText(&instance); got != "disk swap" {
+		t.Errorf("the reason is %q, want that of the node", got)
+	}
+}

@@ -51,6 +51,16 @@ func consideredRows(n *api.ExplainedName) [][]string {
 	return dropEmptyColumns(rows)
 }
 
+// countMaintenance returns how many reasons for maintenance an instance has: its own, its node's and holds.
+func countMaintenance(c *api.ExplainedInstance) (n int) {
+	for _, check := range c.Checks {
+		if check.Type == string(catalog.Maintenance) {
+			n++
+		}
+	}
+	return n
+}
+
 // whyText fills the column "Why". Where the agent's reason only repeats the status, the failing check gives the cause.
 func whyText(c *api.ExplainedInstance) string {
 	if c.In && !c.Late {
@@ -65,7 +75,7 @@ func whyText(c *api.ExplainedInstance) string {
 	check := &c.Checks[first]
 	awaited := awaitedChecksOf(c)
 	switch {
-	case c.Verdict == "maintenance" && len(awaited) > 0:
+	case c.Verdict == "maintenance" && len(awaited) > 0 && countMaintenance(c) <= 1:
 		return waitText(awaited)
 	case c.Verdict == "maintenance":
 		return cmp.Or(gistOf(check.Notes), c.Why)
