@@ -40,9 +40,9 @@ func (c *check) maintenanceCondition() catalog.Condition {
 }
 
 // endMaintenance turns the maintenance of an instance off, or that of the node if serviceID is empty. After a drain, it
-// returns the checks for whose probes instances now wait. The instances of a node wait one by one, so that a broken one
+// returns the checks that must probe now. The instances of a node wait one by one, so that a broken one
 // keeps no other out.
-func (ed Editor) endMaintenance(serviceID string) (awaited []*catalog.Check, err error) {
+func (ed Editor) endMaintenance(serviceID string) (due []*catalog.Check, err error) {
 	err = ed.change(func(e *edit) error {
 		if serviceID != "" && e.service(serviceID) == nil {
 			return unknownService(serviceID)
@@ -57,30 +57,41 @@ func (ed Editor) endMaintenance(serviceID string) (awaited []*catalog.Check, err
 		switch {
 		case current.from != fromDrain:
 		case serviceID != "":
-			awaited = ed.awaitProbes(e, serviceID)
+			due = ed.awaitProbes(e, serviceID)
 		default:
 			for id := range e.base.services {
-				awaited = append(awaited, ed.awaitProbes(e, id)...)
+				due = append(due, ed.awaitProbes(e, id)...)
 			}
 		}
 		return nil
 	})
-	return awaited, err
+	return due, err
 }
 
-// awaitProbes makes an instance wait for its judges, and returns them. It leaves other maintenance alone.
-func (ed Editor) awaitProbes(e *edit, serviceID string) (awaited []*catalog.Check) {
+// awaitProbes makes an instance wait for its judges, and returns the checks to probe now. It leaves other maintenance alone.
+//
+// A rare check that does not pass is probed too, although it is not awaited. It may have failed while the program was
+// stopped, and would keep a good version out until its next run.
+func (ed Editor) awaitProbes(e *edit, serviceID string) (due []*catalog.Check) {
 	if other := e.check(maintenanceID(serviceID)); other != nil && other.ended == nil {
 		return nil
 	}
 
-	for _, st := range ed.store.judgesOf(serviceID) {
-		awaited = append(awaited, st.row)
+	s := ed.store
+	s.mu.Lock()
+	probed := s.probedChecksOf(serviceID)
+	s.mu.Unlock()
+
+	judges := judgesAmong(slices.Clone(probed))
+	for _, st := range probed {
+		if slices.Contains(judges, st) || st.row.Status != catalog.Passing {
+			due = append(due, st.row)
+		}
 	}
-	if len(awaited) > 0 {
+	if len(judges) > 0 {
 		e.startWait(serviceID, ed.by)
 	}
-	return awaited
+	return due
 }
 
 // startWait puts an instance into the maintenance that its probes end.
@@ -230,19 +241,19 @@ const verdictTimeout = time.Second
 
 // endMaintenance is [Editor.endMaintenance], and runs the probes.
 func (r *Registrar) endMaintenance(by *command.Author, serviceID string) error {
-	awaited, err := r.store.As(by).endMaintenance(serviceID)
+	due, err := r.store.As(by).endMaintenance(serviceID)
 	if err != nil {
 		return err
 	}
 
-	for _, c := range awaited {
+	for _, c := range due {
 		r.runner.Recheck(c.ID)
 	}
-	r.awaitVerdicts(awaited)
+	r.awaitVerdicts(due)
 
 	r.awaitCatalog(func(snap *state.Snapshot) bool {
 		unsynced := func(c *catalog.Check) bool { return !r.store.ServiceSynced(snap, c.ServiceID) }
-		return r.store.ServiceSynced(snap, serviceID) && !slices.ContainsFunc(awaited, unsynced)
+		return r.store.ServiceSynced(snap, serviceID) && !slices.ContainsFunc(due, unsynced)
 	})
 	return nil
 }

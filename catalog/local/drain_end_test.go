@@ -107,11 +107,11 @@ func (d *deployment) do(steps string) {
 	}
 }
 
-// obstacles lists all maintenance, and the check of web if it is critical.
+// obstacles lists all maintenance, and the checks of web that are critical.
 func (d *deployment) obstacles() string {
 	var ids []string
 	for _, c := range d.Checks() {
-		if c.IsMaintenance() || (c.ID == "port" && c.Status == catalog.Critical) {
+		if c.IsMaintenance() || (c.ID != "beat" && c.Status == catalog.Critical) {
 			ids = append(ids, c.ID)
 		}
 	}
@@ -134,6 +134,8 @@ func TestTheEndOfADrain(t *testing.T) {
 		{"a failure during the drain", "drain web, it fails, 60s, it works, disable web", ""},
 		{"a rare check hides no broken version", "often, rare, 11m, drain web, it fails, disable web, 2s", "port"},
 		{"and delays no slow start", "often, rare, 11m, drain web, it fails, disable web, 33s, it works, 5s", ""},
+		{"a rare check that has failed is probed", "often, rare, drain web, it fails, 11m, it works, disable web", ""},
+		{"and keeps a broken version out", "often, rare, drain web, it fails, 11m, disable web", "port rare"},
 		{"ended twice", "drain web, it fails, disable web, disable web", drained},
 		{"drained again", "drain web, it fails, disable web, drain web, it works, 5m", drained},
 		{"maintenance replaces the wait", "drain web, it fails, disable web, enable web, it works, 5m", drained},
@@ -335,6 +337,9 @@ func TestTheJudgesOfADrain(t *testing.T) {
 				must(t, h.store.Register(withChecks(row.checks), false))
 				prober := &recheckLog{Prober: h.runner}
 				h.runner = prober
+				for _, id := range checks {
+					must(t, h.store.Report(id, health.Result{Status: catalog.Passing, Seen: time.Now()}))
+				}
 
 				_, err := h.Drain(nil, "web", "")
 				must(t, err, h.SetMaintenance(nil, "web", false, "", 0))
