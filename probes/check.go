@@ -53,7 +53,6 @@ type check struct {
 	lastProbe    catalog.LastProbe // zero before the first result
 	refused      bool              // the last probe has found the port closed
 	slowness     slowness          // fast checks only
-	flakiness    flakiness         // only if the thresholds weigh failures
 	rateLimited  bool              // the last probe was; fast checks only
 	socket       targetSocket      // checks of tags only
 	ttl          ttlState          // TTL checks only
@@ -121,10 +120,7 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 	if c.stopped {
 		return false
 	}
-
-	t := c.thresholds
-	t.intermittent = c.flakiness.succeeded
-	c.state, counted = c.state.next(res.Result, seen, by, t)
+	c.state, counted = c.state.next(res.Result, seen, by, c.thresholds)
 	c.lastProbe = catalog.LastProbe{Started: res.start, Result: res.Status}
 	c.refused = res.Refused
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
@@ -191,7 +187,7 @@ func (c *check) report(reply catalog.Status, output string, seen time.Time) erro
 		res.Condition = health.Late
 	}
 	if res.LateCause == catalog.Flaky {
-		output = health.FlakyOutput(c.flakiness.lastFailure)
+		output = health.FlakyOutput(c.state.flakiness.lastFailure)
 	}
 	res.Output = truncate(output, outputLimit(&c.def))
 
@@ -213,7 +209,7 @@ func (c *check) lateCause() catalog.LateCause {
 		return ""
 	case c.slowness.slow:
 		return catalog.Slow
-	case c.flakiness.flaky:
+	case c.state.flakiness.flaky:
 		return catalog.Flaky
 	}
 	return ""
@@ -234,7 +230,7 @@ func (c *check) logChange(res health.Result) {
 	case c.state.unconfirmed():
 		c.log.Info("check fails, and its sessions end if that lasts", "output", output)
 	case res.LateCause == catalog.Flaky:
-		c.log.Info("check is flaky: it fails some of its probes", "output", truncate(c.flakiness.lastFailure, loggedOutput))
+		c.log.Info("check is flaky: it fails some of its probes", "output", truncate(c.state.flakiness.lastFailure, loggedOutput))
 	case res.LateCause == catalog.Slow:
 		c.log.Warn("check is slow: its probe takes much longer than usual", "usual", c.slowness.usual().Round(time.Millisecond))
 	case s == c.reported && c.reportedAs == health.Late:

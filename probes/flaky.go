@@ -92,7 +92,7 @@ func (c *check) doubts(a attempt) bool {
 // score counts the probes of an attempt towards flakiness. The caller holds mu.
 func (c *check) score(a attempt) {
 	if a.doubted != nil {
-		c.flakiness = c.flakiness.after(*a.doubted)
+		c.state.flakiness = c.state.flakiness.after(*a.doubted)
 	}
-	c.flakiness = c.flakiness.after(a.Result)
+	c.state.flakiness = c.state.flakiness.after(a.Result)
 }

@@ -14,9 +14,7 @@ type thresholds struct {
 	warnings  int // failures until passing becomes warning
 	criticals int // failures until critical
 	damping   damping
-	// intermittent says that the check has failed and passed within its last probes. It is set for a single result.
-	intermittent bool
-	fast         bool // every failure begins as a gap; see [catalog.CheckDefinition.IsFast]
+	fast      bool // every failure begins as a gap; see [catalog.CheckDefinition.IsFast]
 }
 
 func thresholdsOf(def *catalog.CheckDefinition) thresholds {
@@ -50,7 +48,8 @@ type checkState struct {
 	// their values from before it.
 	gapSince time.Time
 	// retried says that a retry has ended a failure. Flapping counts that change only at the next probe.
-	retried bool
+	retried   bool
+	flakiness flakiness // only if the thresholds weigh failures
 }
 
 // trigger says why a probe ran.
@@ -76,8 +75,8 @@ const (
 //
 // A program that resets some connections and answers others still runs too. If it resets half of them, all probes of 2 s
 // fail about twice a minute. It would lose its locks each time, although it is only flaky.
-func (t thresholds) confirmsAfter(failure Result) time.Duration {
-	stillRuns := failure.isErrorReply() || (t.intermittent && failure.isReset())
+func (v checkState) confirmsAfter(failure Result, t thresholds) time.Duration {
+	stillRuns := failure.isErrorReply() || (v.flakiness.succeeded && failure.isReset())
 	if t.weighsFailures() && stillRuns {
 		return maxErrorGap
 	}
@@ -99,7 +98,7 @@ func (v checkState) next(res Result, at time.Time, by trigger, t thresholds) (_ 
 	}
 
 	if v.unconfirmed() {
-		if mayBeShort && at.Sub(v.gapSince) < t.confirmsAfter(res) {
+		if mayBeShort && at.Sub(v.gapSince) < v.confirmsAfter(res, t) {
 			return v, false
 		}
 
