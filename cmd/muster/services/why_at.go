@@ -123,5 +123,8 @@ func pastRow(p *api.PastInstance, verdict health.Verdict, name client.PastName, 
 	if !p.Since.IsZero() {
 		since = clock(p.Since, now)
 	}
-	return []string{mark, p.ID, p.Node, at.Address, port, p.Status, since, terminal.Printable(strings.Join(at.Tags, ",")), terminal.Printable(terminal.RewordFlaky(why))}
+
+	tags := terminal.Printable(strings.Join(at.Tags, ","))
+	why = terminal.Printable(terminal.RewordFlaky(why))
+	return []string{mark, p.ID, p.Node, at.Address, port, p.Status, since, tags, why}
 }
