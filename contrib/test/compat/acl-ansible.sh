@@ -2,7 +2,7 @@
 # Ansible's consul_kv and consul_session (Debian: ansible) with a token. A key that the token may not write fails the task.
 # python-consul never sends the token for sessions, so the anonymous token may write them.
 . "$(dirname "$0")/acl-server.sh"
-require ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
+require /usr/lib/python3/dist-packages/ansible_collections/community:ansible /usr/lib/python3/dist-packages/consul:python3-consul
 secret=$(token ansible 'key_prefix "app/" { policy = "write" }')
 token sessions 'session_prefix "" { policy = "write" }' >/dev/null
 manage PUT acl/token/00000000-0000-0000-0000-000000000002 '{"Policies": [{"Name": "sessions"}]}' >/dev/null

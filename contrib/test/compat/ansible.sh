@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Ansible's modules (Debian: ansible) register a service and write keys through a client agent, and change nothing the second time.
 . "$(dirname "$0")/client.sh"
-require ansible-playbook:ansible /usr/lib/python3/dist-packages/consul:python3-consul
+# Another stage may have installed only ansible-core, which has the program but not the modules.
+require /usr/lib/python3/dist-packages/ansible_collections/community:ansible /usr/lib/python3/dist-packages/consul:python3-consul
 cat >"$tmp/play.yml" <<YML
 - hosts: localhost
   connection: local
