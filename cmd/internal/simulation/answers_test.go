@@ -122,9 +122,16 @@ func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 		return mdns.RcodeToString[r.Rcode]
 	}
 	got, ttl := recordsOf(r.Answer, r.Extra, name, q.Type)
-	if how.transport == "udp" && slices.ContainsFunc(got, func(srv string) bool { return strings.HasSuffix(srv, " ") }) {
+	lacksAddress := slices.ContainsFunc(got, func(srv string) bool { return strings.HasSuffix(srv, " ") })
+	if lacksAddress && how.transport == "udp" {
 		return c.checkAnswer(h, q, way{"tcp", how.do, how.cookie}) // the address of a target did not fit
 	}
+
+	const maxSignedTargets = 10 // a signed answer with more has no additional records
+	if lacksAddress && how.do && c.Signing && len(got) > maxSignedTargets {
+		return c.checkAnswer(h, q, way{"tcp", false, how.cookie})
+	}
+
 	if q.Kind == model.AllName { // two datacenters may have targets with the same address
 		got = slices.Compact(got)
 	}
