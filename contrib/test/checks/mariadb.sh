@@ -7,7 +7,7 @@ ip address add $remote/32 dev lo
 printf '127.0.0.1 localhost\n%s prober\n' $remote >hosts
 mount --bind hosts /etc/hosts
 
-mount -t tmpfs tmpfs /etc/mysql
+mount -t tmpfs -o mode=755 tmpfs /etc/mysql
 save_password muster.cnf
 
 options=(--no-defaults --user=mysql --datadir=/run/mysqld/data --innodb-log-file-size=4M)

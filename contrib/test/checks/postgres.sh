@@ -2,7 +2,7 @@
 # The manual's check for PostgreSQL.
 
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
-mount -t tmpfs tmpfs /etc/postgresql # psql would take the port from this machine's clusters
+mount -t tmpfs -o mode=755 tmpfs /etc/postgresql # psql would take the port from this machine's clusters
 install -d -o postgres /run/postgresql data
 runuser -u postgres -- "$programs/initdb" --no-sync --no-locale --auth-local peer --auth-host scram-sha-256 data >initdb.log
 
