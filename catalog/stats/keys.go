@@ -72,6 +72,10 @@ const (
 	FeedError     Error = "view.error"
 	FromDisk      Flag  = "view.from_disk" // no server has updated the saved copy yet
 	Resyncs       Uint  = "view.resyncs"
+
+	// FeedNeedsToken says that the client shows no certificate, so that only its agent token gets it a feed. It is missing
+	// while ACLs are off.
+	FeedNeedsToken Flag = "view.needs_token"
 )
 
 // A server's part in raft. The group also has the figures of the raft library, such as term.

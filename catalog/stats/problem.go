@@ -24,6 +24,7 @@ const (
 	CutOff          Code = "cut_off"           // the server has ended the connection at another time
 	Unreachable     Code = "unreachable"       // TCP does not connect
 	HandshakeHangs  Code = "handshake_hangs"   // TCP connects, and the TLS handshake runs out of time
+	TokenRefused    Code = "token_refused"     // the server answers 403
 )
 
 // The codes of [NotListeningOn].

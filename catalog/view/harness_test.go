@@ -45,6 +45,8 @@ type server struct {
 	old    bool // a release without diffs
 	feeder *Feeder
 
+	refusesToken bool
+
 	noDigests bool // it sends none, or its followers ask for none
 
 	datacenters *catalog.Datacenters
@@ -127,6 +129,9 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 	defer s.mu.Unlock()
 	if s.down {
 		return nil, errors.New("connection refused")
+	}
+	if s.refusesToken {
+		return nil, ErrTokenRefused
 	}
 	near, far := net.Pipe()
 	ctx, cancel := context.WithCancel(c.ctx)

@@ -27,6 +27,13 @@ var (
 	errOpen   = errors.New("no server opened a feed in time")
 )
 
+// ErrTokenRefused is wrapped by the error of Config.Open if a server refuses the agent's token.
+var ErrTokenRefused = errors.New("the server refuses this agent's token")
+
+// TokenAdvice says what to do about [ErrTokenRefused].
+const TokenAdvice = "set acl.tokens.agent to a token with node:write on this node, such as one from " +
+	"`muster acl token create -node-identity NODE:DATACENTER`"
+
 // follow opens one feed after another until ctx ends.
 func (v *View) follow(ctx context.Context) {
 	backoff, immediate := wait.Backoff{Min: firstBackoff, Max: maxBackoff}, true
@@ -130,6 +137,9 @@ type outage struct {
 	since  time.Time
 	err    error // why that feed ended
 	logged bool
+	// refusalLogged is apart from logged, because a refusal often follows a restart of the servers. The first line then
+	// blames the network, and the outage outlasts that cause.
+	refusalLogged bool
 }
 
 // ended records why a feed ended. If the copy cannot continue, the next feed asks for a snapshot.
@@ -139,6 +149,8 @@ func (s *stream) ended(err error) {
 	if s.outage == nil {
 		s.outage = &outage{server: s.server, since: time.Now(), err: err}
 	}
+
+	lasts := time.Since(s.outage.since) >= outageLogDelay
 	switch {
 	case errors.Is(err, errNewerSource):
 		s.resync = true
@@ -146,7 +158,11 @@ func (s *stream) ended(err error) {
 	case errors.Is(err, errInvalid), errors.Is(err, errResync):
 		s.resync = true
 		log.Warn("catalog must be fetched again", "server", s.server, "error", err)
-	case !s.outage.logged && time.Since(s.outage.since) >= outageLogDelay:
+	case lasts && errors.Is(err, ErrTokenRefused) && !s.outage.refusalLogged:
+		s.outage.logged = true
+		s.outage.refusalLogged = true
+		log.Error("servers refuse this agent's token, so its DNS gets no catalog updates", "error", err, "next", TokenAdvice)
+	case lasts && !s.outage.logged:
 		s.outage.logged = true
 		log.Warn("no server sends catalog updates", "server_before", s.outage.server, "since", s.outage.since, "error", err)
 	default:

@@ -60,7 +60,9 @@ func TestOutageLogging(t *testing.T) {
 		}
 		expect(4*time.Second, "none for a short time", "")
 		expect(time.Minute, "none", "WARN no server sends catalog updates b")
-		a.set(func(s *server) { s.down = false })
+		a.set(func(s *server) { s.down, s.refusesToken = false, true })
+		expect(time.Minute, "one refuses the token", "ERROR servers refuse this agent's token, so its DNS gets no catalog updates")
+		a.set(func(s *server) { s.refusesToken = false })
 		expect(10*time.Second, "one is back", "INFO catalog updates continue a b")
 		stop()
 		expect(0, "in the end", "")

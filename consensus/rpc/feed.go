@@ -155,6 +155,10 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	default:
 		err = responseError(resp)
 		resp.Body.Close()
+
+		if resp.StatusCode == http.StatusForbidden && src.dc == "" && !src.viaPeer {
+			err = fmt.Errorf("%w: %w", view.ErrTokenRefused, err)
+		}
 		return nil, err
 	}
 	if !timeout.Stop() {
@@ -313,7 +317,8 @@ func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, s
 			c.mu.Unlock()
 			return opened, nil
 		}
-		if n == 0 || !IsUnreachable(failed) { // a server that is down must not hide what is wrong with the others
+		// A server that is down must not hide what is wrong with the others, and none may hide a refusal.
+		if n == 0 || (!IsUnreachable(failed) && !errors.Is(err, view.ErrTokenRefused)) {
 			err = failed
 		}
 		c.noteFailure(ctx, failed)

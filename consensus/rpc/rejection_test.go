@@ -3,11 +3,14 @@ package rpc
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"testing"
 	"time"
+
+	"muster/catalog/view"
 )
 
 // dialFunc replaces an agent's connections to one server.
@@ -17,6 +20,11 @@ type dialFunc func(ctx context.Context) (net.Conn, error)
 func hangs(ctx context.Context) (net.Conn, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
+}
+
+// down is a server whose port is closed.
+func down(context.Context) (net.Conn, error) {
+	return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 }
 
 // answers returns a server that reads a request, writes a response and closes the connection.
@@ -35,10 +43,13 @@ func answers(response string) dialFunc {
 func distrusted(context.Context) (net.Conn, error) { return nil, x509.UnknownAuthorityError{} }
 
 func TestFeedRejected(t *testing.T) {
+	forbids := answers("HTTP/1.1 403 Forbidden\r\n\r\n")
+
 	for name, row := range map[string]struct {
 		fault    func(*node)
 		dials    []dialFunc // for the two servers
 		rejected bool
+		forToken bool
 	}{
 		"the servers give a feed":      {},
 		"the servers are down":         {fault: (*node).die},
@@ -48,7 +59,9 @@ func TestFeedRejected(t *testing.T) {
 		"the servers close at once":    {dials: []dialFunc{answers(""), answers("")}, rejected: true},
 		"only the first one closes":    {dials: []dialFunc{answers(""), hangs}, rejected: true},
 		"only the second one closes":   {dials: []dialFunc{hangs, answers("")}, rejected: true},
-		"the token is refused":         {dials: []dialFunc{hangs, answers("HTTP/1.1 403 Forbidden\r\n\r\n")}, rejected: true},
+		"only one refuses the token":   {dials: []dialFunc{down, forbids}, rejected: true, forToken: true},
+		"one refuses, and one hangs":   {dials: []dialFunc{hangs, forbids}, rejected: true, forToken: true},
+		"the token is refused":         {dials: []dialFunc{forbids, forbids}, rejected: true, forToken: true},
 		"a certificate is not trusted": {dials: []dialFunc{distrusted, hangs}, rejected: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -74,6 +87,9 @@ func TestFeedRejected(t *testing.T) {
 				}
 				if got := f.FeedRejected(); got != row.rejected {
 					t.Errorf("rejected: %t, want %t, after %v", got, row.rejected, err)
+				}
+				if got := errors.Is(err, view.ErrTokenRefused); got != row.forToken {
+					t.Errorf("blames the token: %t, want %t, after %v", got, row.forToken, err)
 				}
 
 				time.Sleep(rejectionMemory)

@@ -346,7 +346,7 @@ groups:
             {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} answers from a catalog that is {{ $value | humanizeDuration }} old
-          description: "It reaches no server on port 8300. Its answers are as old as its catalog."
+          description: "It reaches no server on port 8300, or the servers refuse its token. muster doctor there says which."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstale"
 
       - alert: MusterChecksCritical

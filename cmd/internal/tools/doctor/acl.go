@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/stats"
+	"muster/catalog/view"
 )
 
 // ownToken is a token that the agent itself uses.
@@ -20,7 +21,7 @@ type ownToken struct {
 
 var ownTokens = []ownToken{
 	{stats.DNSToken, "acl.tokens.dns or acl.tokens.default", "DNS refuses names", "give it the templated policy builtin/dns, unless it should hide names"},
-	{stats.AgentToken, "acl.tokens.agent or acl.tokens.default", "the agent cannot keep its own node in the catalog", "set acl.tokens.agent to a token with a node identity of this node"},
+	{stats.AgentToken, "acl.tokens.agent or acl.tokens.default", "the agent cannot keep its own node in the catalog", view.TokenAdvice},
 	{stats.DefaultToken, "acl.tokens.default", "HTTP requests without a token are refused", ""},
 	{stats.ConfigFileToken, "acl.tokens.config_file_service_registration", "services in config files are not registered", ""},
 }
@@ -29,6 +30,11 @@ var ownTokens = []ownToken{
 func checkTokens(_ context.Context, c *agentInfo) []Finding {
 	if !c.stats().Has(stats.ACLGroup) {
 		return nil
+	}
+
+	// A client looks its tokens up in its copy of the catalog. Without one, every token seems unknown.
+	if c.reachesNoServer() && !c.stats().Flag(stats.CatalogReady) {
+		return skip("%v", errNoServer)
 	}
 	return evaluateTokens(c.stats(), time.Now())
 }
@@ -74,13 +80,21 @@ func evaluateRefusals(info stats.Values) []Finding {
 }
 
 func (t ownToken) evaluate(info stats.Values, now time.Time) []Finding {
+	// The feed carries policies, so servers send it only for a certificate or for node:write. A feed that is open may
+	// still work, which hides the fault until a server restarts.
+	reportLack := warn
+	if t.name == stats.AgentToken && feedNeedsToken(info) {
+		reportLack = fail
+		t.consequence += ", and this host loses DNS once a server refuses it the catalog"
+	}
+
 	if why := info.Text(t.name.Problem()); why != "" {
 		return fail("set a token that is valid. An enrolled host gets a new one when it enrolls again, with `muster invite create -node NODE`", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
 	}
 	var out []Finding
 	accessor := info.Text(t.name.Accessor())
 	if lacks := info.Text(t.name.Lacks()); lacks != "" {
-		out = warn(t.remedy, "%s: the token in %s (%s) lacks %s", t.consequence, t.keys, accessor, lacks)
+		out = reportLack(t.remedy, "%s: the token in %s (%s) lacks %s", t.consequence, t.keys, accessor, lacks)
 	}
 	if text := info.Text(t.name.Expires()); text != "" {
 		at, valid := info.Time(t.name.Expires())

@@ -61,3 +61,25 @@ func TestServiceWhoseTokenIsGone(t *testing.T) {
 func tokenFindings(group map[string]string, now time.Time) []Finding {
 	return evaluateTokens(stats.Values{"acl": group}, now)
 }
+
+func TestAgentTokenWithoutNodeWrite(t *testing.T) {
+	const (
+		lack     = `: the token in acl.tokens.agent or acl.tokens.default (a) lacks node:write on "n1"`
+		keepsDNS = "warn the agent cannot keep its own node in the catalog" + lack
+		losesDNS = "FAIL the agent cannot keep its own node in the catalog, and this host loses DNS once a server refuses it the catalog" + lack
+	)
+	findings := func(info stats.Values) []Finding {
+		info["acl"] = map[string]string{"agent_accessor": "a", "agent_lacks": `node:write on "n1"`}
+		return evaluateTokens(info, time.Now())
+	}
+
+	for _, v := range []findingsCase{
+		{"a server", findings(stats.Values{}), keepsDNS},
+		{"a client with a certificate", findings(stats.Values{"view": {"needs_token": "false"}, "tls": {}}), keepsDNS},
+		{"a client with only a CA", findings(stats.Values{"view": {"needs_token": "true"}, "tls": {}}), losesDNS},
+		{"a client of 0.5.0 with TLS", findings(stats.Values{"view": {"connected": "true"}, "tls": {}}), keepsDNS},
+		{"a client of 0.5.0 without TLS", findings(stats.Values{"view": {"connected": "true"}}), losesDNS},
+	} {
+		v.check(t)
+	}
+}

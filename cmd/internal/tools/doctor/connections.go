@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/stats"
+	"muster/catalog/view"
 	"muster/consensus/gossip"
 )
 
@@ -14,7 +15,7 @@ type connectionFacts struct {
 
 	join      stats.Problem
 	feed      stats.Problem
-	badPath   []Finding // how the network causes the feed's error, if it does
+	badPath   []Finding // how the network or the token causes the feed's error, if one does
 	usesTLS   bool
 	inCluster bool // the agent has found its cluster, although its join fails
 }
@@ -24,7 +25,7 @@ func checkConnections(_ context.Context, c *agentInfo) []Finding {
 	info := c.stats()
 	f := connectionFacts{
 		join:    withCode(info.Problem(stats.LAN.JoinError())),
-		feed:    withCode(info.Problem(stats.FeedError)),
+		feed:    withPathCode(info.Problem(stats.FeedError)),
 		badPath: evaluateServerPath(info),
 		starved: info.Flag(stats.Starved),
 		usesTLS: info.Has(stats.TLSGroup),
@@ -96,7 +97,10 @@ func (f connectionFacts) evaluate() []Finding {
 
 	if f.feed.Text != "" {
 		remedy := "check that the servers run, and can be reached on port 8300. If TCP connects and nothing arrives, check the MTU"
-		if f.starved {
+		switch {
+		case f.feed.Code == stats.TokenRefused:
+			remedy = view.TokenAdvice
+		case f.starved:
 			remedy = cpuFirst
 		}
 		out = append(out, warn(remedy, "no server sends it the catalog: %s", f.feed.Text)...)

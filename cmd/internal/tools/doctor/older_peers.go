@@ -33,7 +33,11 @@ func withCode(p stats.Problem) stats.Problem {
 }
 
 // withPathCode is withCode for the error of a feed. 0.3.0 sends codes, but has none for a dial that fails or hangs.
+// 0.5.0 has none for a refused token.
 func withPathCode(p stats.Problem) stats.Problem {
+	if p.Code == stats.Other && strings.Contains(p.Text, "403 Forbidden") {
+		p.Code = stats.TokenRefused
+	}
 	if p.Code == stats.Other && strings.Contains(p.Text, "connect to server") {
 		p.Code = ""
 	}
@@ -51,4 +55,14 @@ func codeByText(text string) stats.Code {
 		}
 	}
 	return stats.Other
+}
+
+// feedNeedsToken is [stats.FeedNeedsToken]. Agents up to 0.5.0 do not report it, but one without TLS has no certificate.
+func feedNeedsToken(info stats.Values) bool {
+	if info.Text(stats.FeedNeedsToken) != "" {
+		return info.Flag(stats.FeedNeedsToken)
+	}
+
+	isClient := info.Text(stats.FeedConnected) != ""
+	return isClient && !info.Has(stats.TLSGroup)
 }

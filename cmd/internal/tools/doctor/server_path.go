@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/stats"
+	"muster/catalog/view"
 	"muster/consensus/leader"
 	"muster/consensus/transport"
 )
@@ -18,10 +19,10 @@ import (
 const serverSwitchTime = 3 * time.Second
 
 // errNoServer stands in for the answer to a question that only a server can answer.
-var errNoServer = errors.New("the agent reaches no server: see connections")
+var errNoServer = errors.New("no server serves the agent: see connections")
 
-// reachesNoServer reports whether the network keeps a client from the servers. The check of the connections then names
-// the cause. Other checks must not ask the servers, because their timeouts would bury that finding.
+// reachesNoServer reports whether the network or its token keeps a client from the servers. The check of the connections
+// then names the cause. Other checks must not ask the servers, because their timeouts would bury that finding.
 func (c *agentInfo) reachesNoServer() bool { return evaluateServerPath(c.stats()) != nil }
 
 func needsServers(c *agentInfo) string {
@@ -32,7 +33,7 @@ func needsServers(c *agentInfo) string {
 }
 
 // evaluateServerPath says where a client's connections to the servers fail, and what that means for its answers. It
-// returns nil if the client has a server, or if the network is not the cause.
+// returns nil if the client has a server, or if neither the network nor its token is the cause.
 func evaluateServerPath(info stats.Values) []Finding {
 	var effect string
 	switch age, _ := info.Duration(stats.CatalogAge); {
@@ -54,6 +55,8 @@ func evaluateServerPath(info stats.Values) []Finding {
 	}
 
 	switch feed.Code {
+	case stats.TokenRefused:
+		return fail(view.TokenAdvice, "the servers refuse the agent's token, so it gets no catalog updates and %s (%s)", effect, cause)
 	case stats.Unreachable:
 		return fail("check that the servers run, and allow TCP from this host to their port 8300",
 			"TCP from the agent does not reach the servers, so writes fail and %s (%s)", effect, cause)

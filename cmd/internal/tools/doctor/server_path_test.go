@@ -28,7 +28,14 @@ func TestEvaluateServerPath(t *testing.T) {
 	released := withoutFeed(stats.Other, time.Minute)
 	released.SetProblem(stats.FeedError, errors.New("connect to server s1: dial tcp: refused"), stats.Other)
 
+	refusedRelease := withoutFeed(stats.Other, time.Minute)
+	refusedRelease.SetProblem(stats.FeedError, errors.New("feed of s1: 403 Forbidden"), stats.Other)
+
 	for _, v := range []findingsCase{
+		{"a token without node:write", evaluateServerPath(withoutFeed(stats.TokenRefused, time.Minute)),
+			"FAIL the servers refuse the agent's token, so it gets no catalog updates and answers are 1m0s old (no feed: timeout)"},
+		{"the same at an agent of 0.5.0", evaluateServerPath(refusedRelease),
+			"FAIL the servers refuse the agent's token, so it gets no catalog updates and answers are 1m0s old (feed of s1: 403 Forbidden)"},
 		{"no agent", evaluateServerPath(nil), ""},
 		{"a change of servers", evaluateServerPath(withoutFeed(stats.Unreachable, time.Second)), ""},
 		{"servers that answer", evaluateServerPath(withoutFeed(stats.Other, time.Minute)), ""},

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/stats"
+	"muster/catalog/view"
 	"muster/cmd/internal/bridges"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
@@ -33,6 +34,8 @@ func feedCode(err error) stats.Code {
 	switch {
 	case errors.Is(err, certs.ErrOtherName):
 		return stats.OtherServerName
+	case errors.Is(err, view.ErrTokenRefused):
+		return stats.TokenRefused
 	case rpc.IsUnreachable(err):
 		return stats.Unreachable
 	case errors.Is(err, transport.ErrHandshakeHangs):

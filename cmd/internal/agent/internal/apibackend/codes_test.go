@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/stats"
+	"muster/catalog/view"
 	"muster/cmd/internal/bridges"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
@@ -33,6 +34,7 @@ func TestErrorCodes(t *testing.T) {
 		{"nobody answers", joinCode, syscall.ECONNREFUSED, stats.Other},
 
 		{"another domain", feedCode, inHandshake(certs.ErrOtherName), stats.OtherServerName},
+		{"a token without node:write", feedCode, view.ErrTokenRefused, stats.TokenRefused},
 		{"a closed port", feedCode, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, stats.Unreachable},
 		{"lost large packets", feedCode, inHandshake(transport.ErrHandshakeHangs), stats.HandshakeHangs},
 		{"a closed handshake", feedCode, inHandshake(io.EOF), stats.HandshakeCutOff},

@@ -234,6 +234,15 @@ func (rp *Reporter) addTokens(out stats.Values) {
 	node := rp.Node.Config().NodeName
 	rp.Enforcer.AddStats(out, snap, node, rp.Syncer.Refusals())
 	rp.Enforcer.AddGoneTokens(out, snap, node, rp.Store.ServiceTokens())
+
+	if !rp.Node.Config().Server {
+		out.SetFlag(stats.FeedNeedsToken, !showsCertificate(rp.Node.Certs))
+	}
+}
+
+// showsCertificate reports whether an agent has a certificate for its connections to the servers. store may be nil.
+func showsCertificate(store *certs.Store) bool {
+	return store.Loaded() && store.VerifyOutgoing() && store.Own() != nil
 }
 
 // addHoldsAndConflicts counts the held instances of a node, and names the conflicts of exclusive tags as the metrics do.
