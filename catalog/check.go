@@ -172,6 +172,8 @@ type CheckState struct {
 	Strain Strain
 	// LastProbe is known only to the check's own agent.
 	LastProbe LastProbe
+	// Unprobed is known only to the check's own agent.
+	Unprobed Unprobed
 	// Awaited says that a drain is over, and that the instance stays in maintenance until this check has judged it. Only
 	// the check's own agent knows that.
 	Awaited bool
@@ -181,6 +183,12 @@ type CheckState struct {
 type LastProbe struct {
 	Started time.Time
 	Result  Status // before thresholds
+}
+
+// Unprobed says that the agent cannot run a check's probes, so that its status is old. The zero value means that it can.
+type Unprobed struct {
+	Since time.Time // of the first attempt that gave no result
+	Why   string    // the error of the latest one
 }
 
 // MaxTransitions is how many status changes are kept per check.

@@ -9,6 +9,7 @@ import (
 // Checks counts this agent's probes, and measures how fast failures reach the catalog and DNS.
 type Checks struct {
 	states   map[string]prometheus.Gauge
+	unprobed prometheus.Gauge
 	duration *prometheus.HistogramVec
 	results  *prometheus.CounterVec
 	applied  prometheus.Observer
@@ -21,6 +22,10 @@ func newChecks(reg prometheus.Registerer) *Checks {
 		Name: "muster_checks",
 		Help: "Checks registered with this agent, by status.",
 	}, []string{"status"})
+	unprobed := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_checks_unprobed",
+		Help: "Checks that this agent cannot probe, for example because it may start no more processes. They keep their last status.",
+	})
 	duration := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "muster_probe_duration_seconds",
 		Help:    "Time one probe took, by kind of check.",
@@ -44,10 +49,10 @@ func newChecks(reg prometheus.Registerer) *Checks {
 		Name: "muster_probe_wakes_total",
 		Help: "Extra probes between intervals, by cause: a held connection ended, a process exited, or a listening socket closed or opened.",
 	}, []string{"by"})
-	reg.MustRegister(states, duration, results, applied, answered, woken)
+	reg.MustRegister(states, unprobed, duration, results, applied, answered, woken)
 	c := &Checks{
 		states: map[string]prometheus.Gauge{}, duration: duration, results: results, applied: applied, answered: answered,
-		woken: map[string]prometheus.Counter{},
+		woken: map[string]prometheus.Counter{}, unprobed: unprobed,
 	}
 	for _, by := range []string{"connection", "process", "listener"} {
 		c.woken[by] = woken.WithLabelValues(by)
@@ -73,6 +78,9 @@ func (c *Checks) Set(passing, warning, critical int) {
 	c.states["warning"].Set(float64(warning))
 	c.states["critical"].Set(float64(critical))
 }
+
+// SetUnprobed records how many checks this agent cannot probe.
+func (c *Checks) SetUnprobed(n int) { c.unprobed.Set(float64(n)) }
 
 // Probed records one probe: its kind, its status ("none" if inconclusive) and its duration.
 func (c *Checks) Probed(kind, status string, took time.Duration) {

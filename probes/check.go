@@ -34,10 +34,12 @@ type check struct {
 	resend       chan struct{}
 	waker        *waker         // used by periodic checks only
 	listener     *listenerWatch // nil if the target's socket is not watched
-	inconclusive bool           // the last probe was inconclusive; owned by the probing goroutine
 	fingerprint  string         // of the fields that affect probing
 	reregistered chan struct{}  // signals that the service was registered again
 	recheck      chan struct{}  // see [Runner.Recheck]
+
+	// unprobed is nil unless the last probe was inconclusive. Only the probing goroutine writes it.
+	unprobed atomic.Pointer[catalog.Unprobed]
 
 	// mu is held during each report, so reports keep their order and none follows stop.
 	mu           sync.Mutex
@@ -246,24 +248,6 @@ func (c *check) logChange(res health.Result) {
 
 func (c *check) recordMetrics(res Result, took time.Duration) {
 	c.runner.cfg.Metrics.Probed(string(c.def.Kind()), cmp.Or(string(res.Status), "none"), took)
-}
-
-// handleInconclusive returns whether a result has no status. It passes such a result to Config.ReportInconclusive and logs the first
-// in a row. The check's status does not change.
-func (c *check) handleInconclusive(res Result) bool {
-	inconclusive := res.Status == ""
-	if inconclusive && !c.inconclusive {
-		c.log.Error("agent cannot probe", "error", res.Output)
-	}
-	c.inconclusive = inconclusive
-	if inconclusive && c.runner.cfg.ReportInconclusive != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if !c.stopped {
-			c.runner.cfg.ReportInconclusive(c.def.ID, truncate(res.Output, outputLimit(&c.def)))
-		}
-	}
-	return inconclusive
 }
 
 // recoverPanic calls run and turns a panic into a critical result, so that the agent keeps running.

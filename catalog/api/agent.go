@@ -212,6 +212,14 @@ type CheckStanding struct {
 	// Awaited says that a drain is over, and that the instance stays in maintenance until this check has judged it. Agents
 	// up to 0.5.0 never set it.
 	Awaited bool `json:",omitempty"`
+	// Unprobed is set while the agent cannot run the check's probes. Status is then that of an earlier probe.
+	Unprobed *Unprobed `json:",omitempty"`
+}
+
+// Unprobed says since when and why an agent cannot run the probes of a check.
+type Unprobed struct {
+	Since time.Time
+	Why   string
 }
 
 // LastProbe is the latest probe of a check that has given a result. It is empty if there is none.

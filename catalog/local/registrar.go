@@ -24,6 +24,7 @@ type Prober interface {
 	Update(checkID string, s catalog.Status, output string) error
 	Listener(checkID string) catalog.ListenerState
 	Strain(checkID string) catalog.Strain
+	Unprobed(checkID string) catalog.Unprobed
 	Next(checkID string) time.Time
 }
 
@@ -222,6 +223,7 @@ func (r *Registrar) CheckState(checkID string) (catalog.CheckState, bool) {
 	s, ok := r.store.CheckState(checkID)
 	s.Listener = r.runner.Listener(checkID)
 	s.Strain = r.runner.Strain(checkID)
+	s.Unprobed = r.runner.Unprobed(checkID)
 	return s, ok
 }
 

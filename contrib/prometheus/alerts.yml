@@ -358,6 +358,18 @@ groups:
           description: "Check what they share, such as the network or a database. muster checks -all lists them."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercheckscritical"
 
+      - alert: MusterChecksUnprobed
+        expr: muster_checks_unprobed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            The agent at {{ $labels.instance }} cannot probe {{ $value }} of its checks
+          description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
+
       - alert: MusterBrake
         expr: max by (job, cluster, datacenter) (muster_guard_brakes{state="on"}) > 0
         labels: {severity: warning}

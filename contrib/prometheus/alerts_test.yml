@@ -421,6 +421,23 @@ tests:
           - {labels: '{alertname="MusterDatacenterLost"}', value: 1}
           - {labels: '{alertname="MusterFailureSlow"}', value: 1}
 
+  - name: the agent a cannot start processes, and the agent b only for four minutes
+    interval: 1m
+    input_series:
+      - {series: 'muster_agent_info{job="muster", instance="a", node="db1"}', values: '1x10'}
+      - {series: 'muster_checks_unprobed{job="muster", instance="a"}', values: '0 2x9'}
+      - {series: 'muster_checks_unprobed{job="muster", instance="b"}', values: '0 1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 5m45s, alertname: MusterChecksUnprobed}
+      - eval_time: 6m
+        alertname: MusterChecksUnprobed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a}
+            exp_annotations:
+              summary: "db1: The agent at a cannot probe 2 of its checks"
+              description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
+
   - name: the copies of tokens fall behind
     interval: 1m
     input_series:

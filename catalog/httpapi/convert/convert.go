@@ -290,3 +290,11 @@ func Version(consulVersion, own string) string {
 	}
 	return consulVersion
 }
+
+// Unprobed returns nil for a check that is probed.
+func Unprobed(u catalog.Unprobed) *api.Unprobed {
+	if u.Since.IsZero() {
+		return nil
+	}
+	return &api.Unprobed{Since: u.Since, Why: u.Why}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -102,10 +103,13 @@ func checkRows(checks []api.CheckStanding) [][]string {
 }
 
 // outputSummary returns the first line of a check's output or, if it has none, of its notes. A probe's line that is
-// too long keeps its cause. A slow or flaky check says so instead, because its status looks healthy.
+// too long keeps its cause. A slow, flaky or unprobed check says so instead, because its status looks healthy.
 func outputSummary(k *api.CheckStanding) string {
 	const width = 100
 
+	if k.Unprobed != nil {
+		return describeUnprobed(k.Unprobed)
+	}
 	if health.PlainOutput(k.Output) != k.Output { // with -all, nothing else shows that a check is flaky
 		return shorten(terminal.ShortCause(k.Output), width)
 	}
@@ -127,4 +131,10 @@ func outputSummary(k *api.CheckStanding) string {
 		return string(runes[:width]) + "..."
 	}
 	return line
+}
+
+// describeUnprobed returns one line. It is not shortened, because an error ends with its cause.
+func describeUnprobed(u *api.Unprobed) string {
+	why, _, _ := strings.Cut(terminal.Printable(u.Why), "\n")
+	return fmt.Sprintf("not probed since %s: %s", u.Since.Format(time.RFC3339), why)
 }

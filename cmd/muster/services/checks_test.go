@@ -47,6 +47,11 @@ a      passing  1s   0        slow: its probe is overdue
 Check  Status   Age  Changes  Output
 a      passing  1s   0        flaky, last failure: NOT_SERVING at db:90
 `},
+		{Args: "checks", Requests: withSelf, Stderr: "only the agent at", Responses: map[string]string{asks: `200 [{"CheckID": "a", "Status": "passing", "Age": "1s",
+			"Output": "accepting connections", "Unprobed": {"Since": "2026-03-01T12:00:00Z", "Why": "too many open files"}}]`}, Stdout: `
+Check  Status   Age  Changes  Output
+a      passing  1s   0        not probed since 2026-03-01T12:00:00Z: too many open files
+`},
 		{Args: "checks -service nope", Responses: answers, Requests: withSelf, Stderr: "No checks match.\n" + scope},
 		{Args: "checks -filter x", Responses: answers, Requests: asks + "?filter=x", Code: 1, Stderr: "what is x"},
 		{Args: "checks -status bad", Code: 2, Stderr: `-status "bad" is not one of passing, warning, critical`},

@@ -123,6 +123,10 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
 			continue
 		}
+		if check.Unprobed != nil {
+			fmt.Fprintf(w, "\n%s: %s, but its agent cannot probe it\n", who, describeCheck(&check))
+			fmt.Fprintf(w, "    %s\n", describeUnprobed(check.Unprobed))
+		}
 		if c.Late && check.Late {
 			fmt.Fprintf(w, "\n%s: %s, but %s\n", who, describeCheck(&check), catalog.LateCause(check.LateCause).Word())
 			printLateness(w, &check)
@@ -187,11 +191,14 @@ func printLastFailure(w io.Writer, output string) {
 // printTagChecks prints what the checks of the name's tags say on this host. With verbose it prints those of all tags.
 func printTagChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	for _, t := range c.TagChecks {
-		if !t.Asked && !verbose {
+		if !t.Asked && !verbose && t.Check.Unprobed == nil {
 			continue
 		}
 
 		fmt.Fprintf(w, "\n%s on %s: the check of the tag %q is %s%s\n", c.ID, c.Node, t.Tag, t.Check.Status, sinceText(&t.Check))
+		if t.Check.Unprobed != nil {
+			fmt.Fprintf(w, "    %s\n", describeUnprobed(t.Check.Unprobed))
+		}
 		for _, line := range firstLines(t.Check.Output) {
 			fmt.Fprintf(w, "    %s\n", line)
 		}

@@ -27,3 +27,28 @@ func TestWhyTellsFlakyFromSlow(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyNamesUnprobedChecks(t *testing.T) {
+	unprobed := &api.Unprobed{Since: noon, Why: "fork/exec /bin/check: resource temporarily unavailable"}
+	check := api.ExplainedCheck{CheckID: "db", Type: "script", Status: "passing", Unprobed: unprobed}
+	instance := &api.ExplainedInstance{
+		ID: "db", Node: "n1", In: true,
+		Checks:    []api.ExplainedCheck{check},
+		TagChecks: []api.ExplainedTagCheck{{Tag: "primary", Check: check}},
+	}
+
+	var out strings.Builder
+	printChecks(&out, instance, false)
+	printTagChecks(&out, instance, false)
+
+	want := `
+db on n1: check "db" (script) is passing, but its agent cannot probe it
+    not probed since 2026-03-01T12:00:00+01:00: fork/exec /bin/check: resource temporarily unavailable
+
+db on n1: the check of the tag "primary" is passing
+    not probed since 2026-03-01T12:00:00+01:00: fork/exec /bin/check: resource temporarily unavailable
+`
+	if out.String() != want {
+		t.Errorf("got:%s\nwant:%s", &out, want)
+	}
+}

@@ -86,6 +86,12 @@ save late
 kill -CONT "$web"
 answers web 3 4
 
+# Without a free descriptor, the client cannot probe. It serves the scrape because that connection is already open.
+python3 -B contrib/test/outages/without_files.py "${pid[4]}" "$net.4" >"$tmp/unprobed"
+answers web 3 4
+save unprobed
+mv "$tmp/unprobed" "$tmp/scrapes/unprobed/n4"
+
 muster 4 drain -stay -wait 0s
 put 4 check/fail/service:db
 put 4 check/fail/_service_tag:db:primary
@@ -136,6 +142,7 @@ fires 'one of two stays dead' 'one-dead:2100' MusterServiceImpaired/web
 fires 'one of two is in a crash loop' "$(repeat 30 'one-dead:45 healthy:30')" MusterServiceImpaired/web
 fires 'an instance stays slow' 'late:300' MusterServiceLate/web
 fires 'an instance is flaky' "$(repeat 7 'late:30 one-dead:15 healthy:15')" MusterServiceLate/web
+fires 'an agent cannot probe' 'unprobed:360' MusterChecksUnprobed
 fires 'a host never returns' 'drained:15 client-off:2400' MusterDown MusterAgentFailed
 fires 'the quorum is lost' 'no-quorum:600' MusterNoLeader MusterDown MusterAgentFailed
 fires 'the last server dies too' 'no-quorum:60 all-dead:900' MusterNoLeader MusterDown
@@ -146,6 +153,7 @@ fires 'a rolling deployment' "$(repeat 20 'one-dead:45 healthy:15') healthy:900"
 fires 'a restart and its rollback' 'crashed:30 healthy:120 crashed:30 healthy:600'
 fires 'a failover' 'no-primary:45 promoted:600 healthy:300'
 fires 'a slow minute' 'late:60 healthy:600'
+fires 'a minute without probes' 'unprobed:60 healthy:600'
 fires 'maintenance of the primary' 'drained:2400'
 fires "a reboot of the primary's host" 'drained:15 client-off:120 no-primary:30 healthy:300' -MusterDown
 fires 'a reboot of a server' 'server-off:120 healthy:300' -MusterDown

@@ -255,7 +255,7 @@ func convertCheckState(c *catalog.Check, s *catalog.CheckState, next, now time.T
 		Status: string(s.Status), Since: s.Since, OrBefore: s.OrBefore, Age: roundDuration(now.Sub(s.Since)),
 		Output: s.Output, Notes: c.Notes, Interval: c.Interval, Listener: string(s.Listener), Late: health.IsLate(c),
 		LateCause: string(health.CauseOfLate(c)), Strain: string(s.Strain), LastProbe: &api.LastProbe{},
-		Awaited: s.Awaited,
+		Awaited: s.Awaited, Unprobed: convert.Unprobed(s.Unprobed),
 	}
 	if c.Origin() == catalog.FromMaintenance {
 		out.DrainOver = new(c.Condition == health.DrainOver)
@@ -284,7 +284,7 @@ func roundDuration(d time.Duration) string {
 }
 
 func sampleCheckState() api.CheckStanding {
-	return api.CheckStanding{Next: &time.Time{}, LastProbe: &api.LastProbe{}}
+	return api.CheckStanding{Next: &time.Time{}, LastProbe: &api.LastProbe{}, Unprobed: &api.Unprobed{}}
 }
 
 // agentCheckStates lists the states of this agent's checks, sorted by ID, and then those of its tag rules.

@@ -2,20 +2,46 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
 )
 
-// checkProbes reports the fast checks that are slow or flaky, or that overtax their targets. It reports nothing if there
-// are none.
+// checkProbes reports the checks that the agent cannot probe, and the fast checks that are slow or flaky, or that overtax
+// their targets. It reports nothing if there are none.
 func checkProbes(ctx context.Context, c *agentInfo) []Finding {
 	checks, err := c.Agent.AgentStandings(ctx, "")
 	if err != nil {
 		return skip("the agent does not list the state of its checks: %v", err)
 	}
-	return append(evaluateLateness(checks), evaluateStrain(checks)...)
+	return slices.Concat(evaluateUnprobed(checks), evaluateLateness(checks), evaluateStrain(checks))
+}
+
+// evaluateUnprobed gives the time and the error of the check that has been unprobed for longest. The others usually share
+// its cause.
+func evaluateUnprobed(checks []api.CheckStanding) []Finding {
+	var ids []string
+	var oldest *api.Unprobed
+	for _, k := range checks {
+		if k.Unprobed == nil {
+			continue
+		}
+
+		ids = append(ids, k.CheckID)
+		if oldest == nil || k.Unprobed.Since.Before(oldest.Since) {
+			oldest = k.Unprobed
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+
+	return warn("remove that cause, such as a limit on processes (TasksMax) or on open files (LimitNOFILE). `muster checks` has each error",
+		"the agent cannot probe %s since %s, so a dead instance would stay in DNS: %s",
+		shortList(ids), oldest.Since.UTC().Format(time.RFC3339), oldest.Why)
 }
 
 func evaluateLateness(checks []api.CheckStanding) []Finding {

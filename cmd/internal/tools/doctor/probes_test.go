@@ -3,6 +3,7 @@ package doctor
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"muster/catalog/api"
 )
@@ -28,5 +29,20 @@ func TestLateChecks(t *testing.T) {
 	found := evaluateLateness([]api.CheckStanding{{CheckID: "db"}, {CheckID: "web", Late: true, LateCause: "relapse"}})
 	if len(found) != 1 || found[0].Level != Warn || !strings.HasSuffix(found[0].Text, "checks: web is flaky") {
 		t.Errorf("%v, want one warning about web", found)
+	}
+}
+
+func TestUnprobedChecks(t *testing.T) {
+	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	web := api.CheckStanding{CheckID: "web"}
+	cache := api.CheckStanding{CheckID: "cache", Unprobed: &api.Unprobed{Since: noon.Add(time.Minute), Why: "no files"}}
+	db := api.CheckStanding{CheckID: "db", Unprobed: &api.Unprobed{Since: noon, Why: "no processes"}}
+
+	for _, v := range []findingsCase{
+		{"all are probed", evaluateUnprobed([]api.CheckStanding{web}), ""},
+		{"two are not", evaluateUnprobed([]api.CheckStanding{cache, db, web}),
+			"warn the agent cannot probe cache, db since 2026-03-01T12:00:00Z, so a dead instance would stay in DNS: no processes"},
+	} {
+		v.check(t)
 	}
 }

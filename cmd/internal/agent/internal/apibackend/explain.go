@@ -204,6 +204,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 		return out
 	}
 	out.Awaited = now.Awaited
+	out.Unprobed = convert.Unprobed(now.Unprobed)
 	out.Transitions = convert.Transitions(now.Transitions)
 	out.Listener, out.ListenerWhy = string(now.Listener), now.Listener.Describe()
 	// The local result may differ from the catalog: it may not be committed yet, or most observers may disagree. DNS

@@ -42,6 +42,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.Metrics.Config.SetMissingListeners(len(rp.Listeners.Missing()))
 	rp.Metrics.ACL.SetRefusedRegistrations(len(rp.Syncer.Refusals()))
 	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])
+	rp.Metrics.Checks.SetUnprobed(rp.Probes.CountUnprobed())
 }
 
 func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {

@@ -107,7 +107,7 @@ func (x *Explainer) tagCheck(s *resolve.Step, c *resolve.Considered, r catalog.T
 		return api.ExplainedCheck{}, false
 	}
 	return api.ExplainedCheck{
-		CheckID: id, Status: string(now.Status), Output: now.Output, Awaited: now.Awaited,
+		CheckID: id, Status: string(now.Status), Output: now.Output, Awaited: now.Awaited, Unprobed: convert.Unprobed(now.Unprobed),
 		Since: &now.Since, OrBefore: now.OrBefore, Transitions: convert.Transitions(now.Transitions),
 	}, true
 }
