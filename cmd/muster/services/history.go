@@ -137,8 +137,8 @@ func clock(t, now time.Time) string {
 	return t.Format(time.DateTime)
 }
 
-// onlyPassingNote follows events that say what was in DNS. The servers work those out with their own setting, so they
-// list an instance in warning as in DNS even if an agent with only_passing left it out.
+// onlyPassingNote follows output with an instance in warning. The servers judge by their own setting, so they list that
+// instance as in DNS even if an agent with only_passing left it out.
 const onlyPassingNote = "An agent whose dns_config.only_passing differs from the servers' may have answered differently."
 
 // lateAfter is how far behind a server may be before the output says so.
@@ -156,14 +156,19 @@ func printHistory(w, advice io.Writer, h *api.History, which client.HistoryFilte
 	if which.Since.Before(h.Begins) {
 		fmt.Fprintf(advice, "The history of %s begins at %s.\n", h.Server, clock(h.Begins, now))
 	}
-	if slices.ContainsFunc(h.Events, func(e api.HistoryEvent) bool {
-		return e.Action == api.ActionLeftDNS || e.Action == api.ActionEnteredDNS
-	}) {
+	if slices.ContainsFunc(h.Events, showsWarning) {
 		fmt.Fprintln(advice, onlyPassingNote)
 	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
 		fmt.Fprintf(advice, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)
 	}
+}
+
+// showsWarning reports whether an instance was in warning before or after an event. A node's check can cause that too.
+func showsWarning(e api.HistoryEvent) bool {
+	const warning = string(catalog.Warning)
+
+	return e.Status == warning || (e.Was != nil && e.Was.Status == warning)
 }
 
 func subjectOf(e *api.HistoryEvent) string {

@@ -1,6 +1,8 @@
 package services
 
 import (
+	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +58,6 @@ func TestPrintHistory(t *testing.T) {
 11:00:00  leader             lost
 `
 	wantAdvice := `The history of s1 begins at 2026-02-28 11:00:00.
-An agent whose dns_config.only_passing differs from the servers' may have answered differently.
 The history ends at 11:59:00: s1 has not heard from a leader since then.
 `
 	var got, advice strings.Builder
@@ -120,5 +121,30 @@ An agent whose dns_config.only_passing differs from the servers' may have answer
 		{Args: "history web", Requests: "GET /v1/history?limit=200&service=web", Responses: map[string]string{"GET /v1/history?limit=200&service=web": "404 not found"}, Stderr: "keeps no history", Code: 1},
 	} {
 		t.Run(e.Args, func(t *testing.T) { e.Check(t, program) })
+	}
+}
+
+func TestOnlyPassingIsMentionedOnlyForAWarning(t *testing.T) {
+	for _, c := range []struct {
+		was, is string
+		want    bool
+	}{
+		{"passing", "critical", false},
+		{"maintenance", "passing", false},
+		{"passing", "warning", true},
+		{"warning", "critical", true},
+	} {
+		event := api.HistoryEvent{Kind: api.HistoryInstance, Action: api.ActionLeftDNS, Status: c.is, Was: &api.HistoryState{Status: c.was}}
+
+		var advice strings.Builder
+		printHistory(io.Discard, &advice, &api.History{Events: []api.HistoryEvent{event}}, client.HistoryFilter{}, noon)
+		if got := strings.Contains(advice.String(), onlyPassingNote); got != c.want {
+			t.Errorf("history, from %s to %s: the note appears: %t", c.was, c.is, got)
+		}
+
+		past := &api.PastService{Instances: []api.PastInstance{{HistoryState: api.HistoryState{Status: c.is}}}}
+		if got := slices.Contains(pastNotes(past), onlyPassingNote); got != (c.is == "warning") {
+			t.Errorf("why -at, with an instance in %s: the note appears: %t", c.is, got)
+		}
 	}
 }

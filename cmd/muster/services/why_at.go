@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/health"
@@ -82,14 +83,26 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 	}
 	fmt.Fprintln(w)
 	console.Table(w, dropEmptyColumns(rows))
-	fmt.Fprintln(w)
+
+	if notes := pastNotes(past); notes != nil {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+	}
+}
+
+// pastNotes returns the sentences about the rules that shaped an answer.
+func pastNotes(past *api.PastService) (notes []string) {
 	if past.Braked {
-		fmt.Fprintln(w, "A brake kept the instances in DNS that failed together.")
+		notes = append(notes, "A brake kept the instances in DNS that failed together.")
 	}
 	if past.OnlyPassing {
-		fmt.Fprintln(w, "The servers had only_passing set.")
+		notes = append(notes, "The servers had only_passing set.")
 	}
-	fmt.Fprintln(w, onlyPassingNote)
+
+	inWarning := func(p api.PastInstance) bool { return p.Status == string(catalog.Warning) }
+	if slices.ContainsFunc(past.Instances, inWarning) {
+		notes = append(notes, onlyPassingNote)
+	}
+	return notes
 }
 
 // partOfSpan reports whether something held for some of a span, but not for all of it.
