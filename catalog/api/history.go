@@ -132,7 +132,7 @@ type HistoryRegistration struct {
 // HistoryAuthor says who made a change.
 type HistoryAuthor struct {
 	Accessor string `json:",omitempty"` // of the token; empty without ACLs
-	Token    string `json:",omitempty"` // the token's description, or the workload and method of its login
+	Token    string `json:",omitempty"` // its description or its login. Without acl:read, only the host that it belongs to
 	Key      string `json:",omitempty"` // the TSIG key of a DNS update
 	Address  string `json:",omitempty"` // of the client; empty for an agent's own change
 	Agent    string `json:",omitempty"` // the node that got the request, or that made the change

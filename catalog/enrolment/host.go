@@ -45,6 +45,9 @@ const (
 	MaxEnded = 5000
 )
 
+// Description is the description with which the host's token and policy are created.
+func (h *Host) Description() string { return "enrolled host " + h.Node }
+
 // ShortLived reports whether the leader revokes the host when it stays away.
 func (h *Host) ShortLived() bool { return h.RevokeAfter > 0 }
 
@@ -89,7 +92,7 @@ func NewAdmission(h Host, services []string, newID func() string) *Admission {
 		rule("service", name, "write")
 	}
 	rules.WriteString("operator = \"read\"\n")
-	about := "enrolled host " + h.Node
+	about := h.Description()
 	return &Admission{
 		Host:   h,
 		Policy: acl.Policy{ID: h.Policy, Name: "host-" + h.Policy, Description: about, Rules: rules.String()},

@@ -39,6 +39,7 @@ func (t *Timeline) At(m Moment, reader *Reader) (*api.PastService, error) {
 	defer t.fileMu.Unlock()
 	defer t.noticeDamage()
 	now := t.cfg.Snapshot() // first, so that the file has all events up to it
+	reader.learnHosts(now)
 	begins, ends := t.extent()
 	switch {
 	case m.Span < 0 || m.Span > maxSpan:

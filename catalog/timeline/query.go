@@ -10,6 +10,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 )
 
 // Query selects events. An event must match all fields that are set.
@@ -25,6 +26,17 @@ type Reader struct {
 	acl.Caller
 	KeyListPolicy bool // the names of keys need the level list, as with acl.enable_key_list_policy
 	Filtered      bool // set if something was withheld
+
+	hostTokens map[string]string // the description of each enrolled host, by the accessor of its token
+}
+
+// learnHosts notes which tokens belong to enrolled hosts. The hosts' rows say that. A token's description does not: anybody
+// who creates a token can write "enrolled host db1" there, and an operator can add private notes to that of a host.
+func (r *Reader) learnHosts(snap *state.Snapshot) {
+	r.hostTokens = map[string]string{}
+	for _, h := range snap.Hosts() {
+		r.hostTokens[h.Token] = h.Description()
+	}
 }
 
 func (r *Reader) may(level acl.Level, resource acl.Resource, name string) bool {
@@ -70,10 +82,14 @@ func (r *Reader) admit(e *api.HistoryEvent) bool {
 		return false
 	}
 	if e.By != nil && !r.may(acl.Read, acl.ACL, "") {
-		if e.By.Token = ""; !r.mayTouch(acl.Write, e) && !r.may(acl.Read, acl.Operator, "") {
-			e.By, r.Filtered = nil, true
+		e.By.Token = r.hostTokens[e.By.Accessor] // any other description may be private
+
+		if !r.mayTouch(acl.Write, e) && !r.may(acl.Read, acl.Operator, "") {
+			e.By = nil
+			r.Filtered = true
 		}
 	}
+
 	// The stored Detail does not name the check, because the key's readers may not know it.
 	switch c := e.EndedBy; {
 	case c == nil:
@@ -134,6 +150,7 @@ func (t *Timeline) Events(q Query, reader *Reader) (*api.History, error) {
 	t.fileMu.Lock()
 	defer t.fileMu.Unlock()
 	defer t.noticeDamage()
+	reader.learnHosts(t.cfg.Snapshot())
 	h := &api.History{Server: t.cfg.Server, Events: []api.HistoryEvent{}}
 	h.Begins, h.Ends = t.extent()
 	since, group := wait.Later(q.Since, h.Begins), groupOf(q.Service)
