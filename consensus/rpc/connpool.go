@@ -173,11 +173,19 @@ func (l *connPool) beginDial(dc, addr string) error {
 
 // lastTimeout returns the error of the last dial to a server if that has lately run out of time, and otherwise nil.
 func (l *connPool) lastTimeout(dc, addr string) error {
+	if err := l.lastFailure(dc, addr); isTimeout(err) {
+		return err
+	}
+	return nil
+}
+
+// lastFailure returns the error of the last dial to a server if that has lately failed, and otherwise nil.
+func (l *connPool) lastFailure(dc, addr string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	last := l.failed[dc+"\x00"+addr]
-	if !isTimeout(last.err) || time.Since(last.at) >= failureMemory {
+	if time.Since(last.at) >= failureMemory {
 		return nil
 	}
 	return last.err

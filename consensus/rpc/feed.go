@@ -303,7 +303,7 @@ type feedSource struct {
 // openFirst opens the feed at the first server of a source that offers it.
 func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
 	err := catalog.Errorf(catalog.Unavailable, "no server is known")
-	for n, addr := range c.f.balancer.order(src.servers) {
+	for n, addr := range c.f.withCutOffLast(c.f.balancer.order(src.servers)) {
 		if ctx.Err() != nil {
 			break
 		}

@@ -52,6 +52,8 @@ type ForwarderConfig struct {
 	Dial Dial
 	// Servers returns the host:port of each local server that is not known to have failed.
 	Servers func() []string
+	// CutOff returns those of them which say that they are cut off from the leader. It may be nil.
+	CutOff func() []string
 	// Remote returns the servers of another datacenter. If it is nil, the local servers are asked for that datacenter's
 	// feed.
 	Remote func(dc string) []string

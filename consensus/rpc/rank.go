@@ -6,7 +6,7 @@ import "slices"
 // current, because it has no such evidence about any other. Its preferred server may be cut off from its peers. The feed
 // leaves such a server, but requests would return to it, because it still answers.
 func (f *Forwarder) order(servers []string) []string {
-	ordered := f.balancer.order(servers)
+	ordered := f.withCutOffLast(f.balancer.order(servers))
 
 	i := f.indexOfFeed(ordered)
 	if i <= 0 || !f.feedIsCurrent() || !f.balancer.healthy(ordered[i]) {
@@ -29,7 +29,39 @@ func (f *Forwarder) rank(servers []string) []string {
 	if i < 0 || f.feedIsCurrent() {
 		return ranked
 	}
-	return slices.Concat(ranked[:i], ranked[i+1:], ranked[i:i+1])
+	return f.withCutOffLast(slices.Concat(ranked[:i], ranked[i+1:], ranked[i:i+1]))
+}
+
+// withCutOffLast moves the servers that are cut off from the leader to the end, even behind those that have just failed.
+// After a short stall of the leader, the others all count as failed. The cut-off server does not, because it still answers.
+// It would get every request for the next ten seconds, and fail all that need the leader.
+//
+// The order stays if this agent cannot connect to any other server. The cut-off one still serves stale reads, and a feed
+// gives up after two silent servers, so it would never get to the last.
+func (f *Forwarder) withCutOffLast(servers []string) []string {
+	if f.cfg.CutOff == nil {
+		return servers
+	}
+
+	cutOff := f.cfg.CutOff()
+	if len(cutOff) == 0 {
+		return servers
+	}
+
+	var first, last []string
+	for _, addr := range servers {
+		if slices.Contains(cutOff, addr) {
+			last = append(last, addr)
+		} else {
+			first = append(first, addr)
+		}
+	}
+
+	mayConnect := func(addr string) bool { return f.conns.lastFailure("", addr) == nil }
+	if !slices.ContainsFunc(first, mayConnect) {
+		return servers
+	}
+	return append(first, last...)
 }
 
 // indexOfFeed returns the position of the server that this client follows, or -1.

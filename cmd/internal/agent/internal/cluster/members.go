@@ -76,6 +76,16 @@ func (n *Node) ServerAddrs() []string {
 	return ports
 }
 
+// CutOffServers returns the RPC addresses of the local servers which say that they do not reach the leader.
+func (n *Node) CutOffServers() (ports []string) {
+	for _, m := range n.LAN.Servers() {
+		if isAlive(m) && m.Tags[leader.TagNoServer] == "1" {
+			ports = append(ports, m.RPC.String())
+		}
+	}
+	return ports
+}
+
 // Strangers returns the RPC addresses of the live servers that this agent does not work with. These are all of them if it
 // is not served, and otherwise those outside its raft configuration.
 func (n *Node) Strangers() (ports []string) {

@@ -61,7 +61,7 @@ type Role interface {
 	stepDown(context.Context) error
 	// addTags adds the role's gossip tags.
 	addTags(*Self, map[string]string)
-	// missesServers reports whether a client must say that it has no server.
+	// missesServers reports whether this agent must say that it has lost the servers.
 	missesServers(lan *gossip.Pool) bool
 	// tagsExpiry says when these two may give another result.
 	tagsExpiry(*Node) expiry
@@ -165,7 +165,11 @@ func (s *Server) addDevTags(t map[string]string) {
 	}
 }
 
-func (s *Server) missesServers(*gossip.Pool) bool { return false }
+// missesServers is true for a server that is cut off from its peers: it has no leader, and yet a leader keeps asking for
+// it through witnesses. In a cluster without a leader nobody asks, so no server says that it is cut off.
+func (s *Server) missesServers(lan *gossip.Pool) bool {
+	return !s.HasLeader() && lan.ExaminedFor() >= liveness.NoServerTime
+}
 
 func (s *Server) tagsExpiry(n *Node) (e expiry) {
 	_, e.leader = s.Replica.LeaderWatch()
@@ -174,7 +178,7 @@ func (s *Server) tagsExpiry(n *Node) (e expiry) {
 	if s.Replica.Err() == nil {
 		e.failure = s.Replica.Failed()
 	}
-	if !s.IsServed() { // it may find out that it was left behind, or reach its last join address
+	if !s.IsServed() || !s.HasLeader() { // it may find out that it is cut off or left behind, or reach its last join address
 		e.after = tagsRetry
 	} else if n.Certs != nil {
 		e.after = liveness.NoServerTime
