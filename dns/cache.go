@@ -88,6 +88,8 @@ type inputs struct {
 	access  *resolve.Access
 	signing *dnssec.Keys // nil if DNSSEC is off
 	stale   bool         // the view is older than Config.StaleAfter
+
+	outOfReach resolve.NodeSet
 }
 
 // NewCache returns a cache for one worker, for UDP or for TCP. The memory limit is divided by the number of workers.
@@ -120,7 +122,7 @@ func (c *Cache) Begin() {
 		return
 	}
 
-	in := inputs{set, view.Access, view.Signing, stale}
+	in := inputs{set, view.Access, view.Signing, stale, view.OutOfReach}
 	now := view.Snapshot.Generation()
 	signedTooLate := c.signing != nil && clockSetBack(before, c.now)
 	if in != c.inputs || !now.SameWatches(c.generation) || signedTooLate {

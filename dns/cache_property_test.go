@@ -109,7 +109,7 @@ func drawCatalog(t *rapid.T) *state.State {
 func (p *pair) disturb(t *rapid.T) {
 	ages := rapid.SampledFrom([]time.Duration{0, 0, 6 * time.Second, 7 * time.Second, 20 * time.Second, 2 * time.Minute, 2 * time.Hour})
 	dc := p.src.copies[rapid.SampledFrom([]string{"dc2", "dc3"}).Draw(t, "datacenter")]
-	switch rapid.IntRange(0, 10).Draw(t, "input") {
+	switch rapid.IntRange(0, 13).Draw(t, "input") {
 	case 0, 1:
 		p.src.age = ages.Draw(t, "age")
 	case 2, 3:
@@ -127,6 +127,9 @@ func (p *pair) disturb(t *rapid.T) {
 			}
 		}
 		p.src.Set(failed)
+	case 11, 12, 13:
+		sets := []resolve.NodeSet{nil, &nodeList{"n1"}, &nodeList{"n1", "a.b"}, &nodeList{"n0"}}
+		p.src.outOfReach = rapid.SampledFrom(sets).Draw(t, "out of reach")
 	default:
 		_, _ = dc.Apply(dc.Applied()+1, drawChange(t))
 	}
@@ -169,6 +172,7 @@ func drawConfig(t *rapid.T) resolve.Config {
 	}
 	cfg.SortByRTT, cfg.Node = some("sort_by_rtt", 0, 0, 1) == 1, "n0"
 	cfg.PreferLocal, cfg.PreferLocalMin = some("prefer_local", 0, 0, 1) == 1, some("prefer_local_min", 1, 2)
+	cfg.PreferReachable = some("prefer_reachable", 0, 1, 1) == 1
 	cfg.Locality = catalog.Locality{Region: "eu", Zone: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "own zone")}
 	cfg.AltDomain = rapid.SampledFrom([]string{"alt", "alt", "sub.consul", longDomain}).Draw(t, "alt_domain")
 	cfg.Datacenter = rapid.SampledFrom([]string{"dc1", "dc1", "dc1", "DC1", "ns"}).Draw(t, "datacenter")

@@ -23,13 +23,21 @@ const usualOPT = wire.EmptyOPTSize + 4 + cookie.ReplySize + wire.ErrorSize
 
 // resolveSigned is [Handler.resolveSigned] with cached signatures. ok is false if the slow path must get one first.
 func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) {
+	return b.resolveSignedFrom(q, b.view)
+}
+
+func (b *builder) resolveSignedFrom(q resolve.Question, view resolve.View) (a resolve.Answer, ok bool) {
 	signed, rng := signedQuestion(q), b.h.rng // randomness only affects the order
-	a = b.set.resolver.ResolveTracked(signed, b.view, rng, b.deps)
-	due := unsigned{question: signed, index: b.view.Snapshot.Index}
-	s := resolve.Signer{Resolver: b.set.resolver, View: b.view, Rand: rng, Deps: b.deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
+	a = b.set.resolver.ResolveTracked(signed, view, rng, b.deps)
+	due := unsigned{question: signed, index: view.Snapshot.Index}
+	s := resolve.Signer{Resolver: b.set.resolver, View: view, Rand: rng, Deps: b.deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
 		return b.cachedSignature(set, &due)
 	}}
 	switch err := s.Sign(q.Name, q.Type, &a); {
+	case needsWholeAnswer(err, &view):
+		view.OutOfReach = nil
+		b.deps.Draws = nil
+		return b.resolveSignedFrom(q, view)
 	case errors.Is(err, errNoServer):
 		return b.resolveUnsigned(q)
 	case err != nil:

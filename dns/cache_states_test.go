@@ -32,6 +32,8 @@ type agentSource struct {
 	signing *dnssec.Keys
 	copies  map[string]*remoteCopy
 	remote  resolve.Datacenters
+
+	outOfReach resolve.NodeSet
 }
 
 // remoteCopy is an agent's copy of another datacenter.
@@ -60,7 +62,10 @@ func newAgentSource(here *state.State, others ...*state.State) *agentSource {
 }
 
 func (s *agentSource) View() resolve.View {
-	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Age: s.age, Node: "n0", Remote: s.remote, Access: s.access, Signing: s.signing}
+	return resolve.View{
+		Snapshot: s.Snapshot(), Ready: true, Age: s.age, Node: "n0", Remote: s.remote, Access: s.access, Signing: s.signing,
+		OutOfReach: s.outOfReach,
+	}
 }
 
 // agent answers as a server does: from the cache, or else on the slow path. Its recursor is dialUpstream.

@@ -20,6 +20,11 @@ var errNoSignature = errors.New("the signature is not cached")
 // and says why. A validator rejects it as it would SERVFAIL, and all other clients go on.
 func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Question, view resolve.View) resolve.Answer {
 	a, err := h.sign(ctx, set, signedQuestion(q), view)
+	if needsWholeAnswer(err, &view) {
+		view.OutOfReach = nil
+		a, err = h.sign(ctx, set, signedQuestion(q), view)
+	}
+
 	if err == nil {
 		if a.Rcode != dns.RcodeServerFailure {
 			h.signed.add(signedQuestion(q))
@@ -42,6 +47,14 @@ func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Qu
 	a = set.resolver.Resolve(q, h.src.View(), h.rng)
 	a.Unsigned = why
 	return a
+}
+
+// needsWholeAnswer reports whether to try again with the hosts that are out of reach, after signing has failed.
+//
+// A client in a cut-off zone gets no signature for its shorter answer, and a validator would reject every lookup. It may
+// still have the signature of the whole answer, in which at least some addresses work.
+func needsWholeAnswer(err error, view *resolve.View) bool {
+	return errors.Is(err, errNoServer) && view.OutOfReach != nil
 }
 
 // signedQuestion returns a question whose answer can be signed. Its names are lower case, so that one signature fits

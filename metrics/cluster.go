@@ -15,6 +15,8 @@ type Cluster struct {
 	noAddress prometheus.Gauge
 	clock     prometheus.Gauge
 
+	outOfReach prometheus.Gauge
+
 	healthy, tolerance  prometheus.Gauge
 	differs, withdrawn  prometheus.Gauge
 	uncommitted, paused prometheus.Gauge
@@ -64,6 +66,12 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 		Name: "muster_clock_offset_seconds",
 		Help: "How far this server's clock is ahead of the time that most servers agree on. Without such a time, the largest difference to another server. NaN if not known.",
 	})
+	c.outOfReach = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_dns_hosts_out_of_reach",
+		Help: "Hosts that the catalog has as alive, and that this agent cannot reach. Always 0 without dns_config.prefer_reachable.",
+	})
+	reg.MustRegister(c.outOfReach)
+
 	c.ClockOffset(0, false)
 	c.NotLeading()
 	reg.MustRegister(c.noAddress, c.clock, c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
@@ -99,6 +107,9 @@ func (c *Cluster) Health(uncommitted int, paused bool) {
 	c.uncommitted.Set(float64(uncommitted))
 	c.paused.Set(boolValue(paused))
 }
+
+// OutOfReach records how many hosts this agent cannot reach.
+func (c *Cluster) OutOfReach(hosts int) { c.outOfReach.Set(float64(hosts)) }
 
 // Autopilot records the leader's view of the servers' health.
 func (c *Cluster) Autopilot(healthy bool, tolerance int) {

@@ -82,6 +82,8 @@ type Config struct {
 	PreferLocalMin int  `key:"dns_config.prefer_local_min"`
 	// Locality is where this agent runs. Without a region PreferLocal does nothing.
 	Locality catalog.Locality
+	// PreferReachable leaves out the instances on the nodes in View.OutOfReach, if enough others remain.
+	PreferReachable bool `key:"dns_config.prefer_reachable"`
 
 	// TranslateWAN answers queries about other datacenters with the WAN addresses of nodes and services.
 	TranslateWAN bool `key:"translate_wan_addrs" reload:"no"`

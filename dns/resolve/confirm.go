@@ -120,6 +120,7 @@ func (s *Signer) otherAgents(qtype uint16, claimed dns.RR) iter.Seq[*Signer] {
 	plain.unlimited = true
 	plain.metaKeys = nil
 	plain.cfg.ARecordLimit = 0
+	plain.cfg.PreferReachable = false // the other agent may reach a host that this server does not
 	plain.cfg.PreferLocal, plain.cfg.SortByRTT, plain.cfg.OnlyPassing, plain.cfg.TranslateWAN = false, false, false, false
 
 	variants := []variant{seesOtherStandings, runsOlderRelease, keepsLate, answersOnlyPassing, translatesWAN}

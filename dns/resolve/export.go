@@ -31,6 +31,8 @@ type ZoneExporter struct {
 func NewZoneExporter(cfg Config) (*ZoneExporter, error) {
 	// Turn off all that depends on the client, on this agent or on the message size.
 	cfg.ARecordLimit, cfg.UDPAnswerLimit, cfg.PreferLocal, cfg.SortByRTT, cfg.EnableAdditionalNodeMetaTXT = 0, 0, false, false, false
+	cfg.PreferReachable = false
+
 	r, err := NewResolver(cfg)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,8 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 		target string
 		port   int
 	}
-	live = l.prefer(filterCandidates(live, func(c *candidate) bool { return !c.at.none() }))
+	live = filterCandidates(live, func(c *candidate) bool { return !c.at.none() })
+	live = l.prefer(l.reachableTargets(live))
 	set, targets, shares := make([]*candidate, 0, len(live)), make([]string, 0, len(live)), make([]balance.Share, 0, len(live))
 	at := make(map[endpoint]int, len(live))
 	for n := range live {
@@ -178,7 +179,7 @@ func (l *lookup) bindings(live []candidate, ttl uint32, qtype uint16) (a Answer,
 	if len(set) == 0 || !slices.ContainsFunc(l.active(live), candidate.hasIP) {
 		return Answer{}, false
 	}
-	set = l.prefer(set)
+	set = l.prefer(l.reachableTargets(set))
 	ranks := ranksOf(set)
 	g := glue{lookup: l, ttl: ttl, seen: map[string]bool{}}
 	for _, i := range l.pick(shares(set), l.limit(len(set), 0, 0)) {

@@ -22,6 +22,8 @@ type candidate struct {
 	at     addresses
 	order  int         // lower is selected first; the priority, combined with any distance rank
 	seen   *Considered // nil unless the answer is being explained
+
+	outOfReach bool // this agent cannot reach its host
 }
 
 // instanceFilter selects the instances of a service, and says how healthy they must be.
@@ -176,6 +178,12 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		if w.rank != nil {
 			c.order += w.rank(e) << 16
 		}
+
+		if l.cannotReach(e.Node.Name) {
+			c.outOfReach = true
+			c.seen.markOutOfReach()
+			l.snap.markCoupled(true) // whether it stays depends on its rivals
+		}
 		live = append(live, c)
 	}
 	slowStart(live)
@@ -217,7 +225,7 @@ func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answe
 			}
 			return l.found(all, NoSuchType)
 		}
-		hosts = l.prefer(hosts)
+		hosts = l.prefer(l.reachableAddresses(hosts))
 		return l.alias(hosts[l.pickOne(shares(hosts))].at.host, ttl, qtype)
 	}
 	lacking := WrongFamily
@@ -242,7 +250,7 @@ func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answe
 // addressSet returns the A or AAAA records of the candidates. An address that several share appears once, with their
 // combined weight.
 func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
-	in = l.prefer(in)
+	in = l.prefer(l.reachableAddresses(in))
 	addrs, w := make([]netip.Addr, 0, len(in)), make([]balance.Share, 0, len(in))
 	at := make(map[netip.Addr]int, len(in))
 	for n := range in {

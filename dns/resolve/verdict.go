@@ -25,6 +25,7 @@ const (
 	NoAddress   Verdict = "no-address"
 	Superseded  Verdict = "superseded"
 	NotLocal    Verdict = "not-local"
+	OutOfReach  Verdict = "out-of-reach"
 	StandBy     Verdict = "stand-by"
 	Unwanted    Verdict = "not-wanted"
 	NotDrawn    Verdict = "not-drawn"
@@ -40,6 +41,7 @@ var verdictTexts = map[Verdict]string{
 	NoAddress:   "has no address that is valid in DNS",
 	Superseded:  "has a host name, and a CNAME cannot stand beside addresses",
 	NotLocal:    "outside the agent's zone or region, which has enough instances",
+	OutOfReach:  "this agent cannot reach its host, and reaches enough others",
 	StandBy:     "a stand-by: another instance has a lower dns.priority",
 	Unwanted:    "does not have the tags and meta that the query requires",
 	NotDrawn:    "left out by a limit, by chance and weight",
@@ -73,6 +75,8 @@ type Considered struct {
 	Ramp      int            // percentage of its weight during slow start; otherwise 0
 	Health    health.Verdict // empty for a node
 	Late      bool           // a check is late, whatever the verdict
+	// OutOfReach is set for a healthy instance whose host this agent cannot reach, whatever the verdict.
+	OutOfReach bool
 	// RTT is the estimated round trip time from this agent's node. It is nil if it is unknown or was not used.
 	RTT     *time.Duration
 	Verdict Verdict
@@ -93,6 +97,12 @@ func (c *Considered) setWeight(w, ramp int) {
 	c.Weight, c.Weighed = w, true
 	if ramp < catalog.RampSteps {
 		c.Ramp = 100 * ramp / catalog.RampSteps
+	}
+}
+
+func (c *Considered) markOutOfReach() {
+	if c != nil {
+		c.OutOfReach = true
 	}
 }
 
@@ -128,7 +138,7 @@ func (l *lookup) recordVerdicts(live []candidate, records []dns.RR, qtype uint16
 			c.seen.setVerdict(StandBy)
 		case slices.ContainsFunc(l.recordKeys(c), func(k string) bool { return have[k] }):
 			c.seen.setVerdict(Answered)
-		case c.seen.Verdict == NotLocal:
+		case c.seen.Verdict == NotLocal, c.seen.Verdict == OutOfReach:
 		case alias:
 			c.seen.setVerdict(NotDrawn)
 		default:

@@ -44,6 +44,9 @@ type View struct {
 	Access *Access
 	// Signing holds the DNSSEC keys, and is nil if DNSSEC is off. The pointer changes only with the keys.
 	Signing *dnssec.Keys
+	// OutOfReach holds the local nodes that this agent cannot reach, and is nil if there are none. The value changes only
+	// with the nodes.
+	OutOfReach NodeSet
 	// Node is the name of this agent's node.
 	Node string
 	// Serial overrides the snapshot's zone serial if HasSerial is set.

@@ -42,6 +42,7 @@ import (
 	"muster/consensus/enroll"
 	"muster/consensus/federation"
 	"muster/consensus/logstore"
+	"muster/consensus/reach"
 	"muster/consensus/rpc"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -144,6 +145,7 @@ type Agent struct {
 
 	// The listeners, and what they serve.
 	dnsSource *dnsbackend.Source
+	reach     *reach.Tracker
 	dns       *server.Server  // nil: off
 	http      *httpapi.Server // has no addresses if it is off
 	zones     []zoneServer    // get the DNS settings of a reload

@@ -54,6 +54,9 @@ func (a *Agent) Start() error {
 	if a.dns != nil && a.enforcer != nil {
 		a.background("dns access", func(ctx context.Context) { a.dnsSource.LogAccess(ctx, a.current) })
 	}
+	if a.dns != nil && a.isMember() {
+		a.background("reach", a.reach.Run)
+	}
 	if a.certs != (certs.Stores{}) {
 		a.background("certificate watch", func(ctx context.Context) { a.certs.WatchExpiry(ctx, a.logs.Logger, a.host != nil) })
 	}

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/internal/agent/internal/dnsbackend"
 	"muster/cmd/internal/bridges"
 	"muster/cmd/internal/config"
+	"muster/consensus/reach"
 	"muster/dns"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -23,7 +24,11 @@ import (
 
 func (a *Agent) buildDNS(cfg *config.Config) error {
 	log := a.logs.With("component", "dns")
-	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, log)
+	a.reach = reach.NewTracker(reach.Config{
+		Node: cfg.NodeName, Enabled: a.prefersReachable, Gossip: a.node.LAN, Snapshot: a.node.State.Snapshot,
+		OwnDelay: a.ownDelay, Logger: log,
+	})
+	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, a.reach, log)
 	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
 	deps.Links = bridges.Links{}
 	deps.OwnDelay = a.ownDelay
@@ -56,6 +61,12 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	return nil
 }
 
+// prefersReachable returns dns_config.prefer_reachable, and a channel that the next reload closes.
+func (a *Agent) prefersReachable() (bool, <-chan struct{}) {
+	reloaded := a.tags.Reloaded.Changed() // before the read, so that no reload is missed
+	return a.config().DNS.PreferReachable, reloaded
+}
+
 func (a *Agent) dnsConfig(cfg *config.Config) resolve.Config {
 	d := cfg.DNSConfig()
 	d.Version = "muster " + a.opts.Version
@@ -80,6 +91,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Syncer:     a.syncer,
 		Probes:     a.runner,
 		Sources:    sources,
+		Reach:      a.reach,
 		Files:      a.cfgFiles,
 		Enforcer:   a.enforcer,
 		HTTPSCerts: a.certs.HTTPS,

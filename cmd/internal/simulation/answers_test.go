@@ -209,6 +209,9 @@ func (c *cluster) compareWays(h *host, q model.Question) {
 	before := c.checkAnswer(h, q, plain)
 	for _, how := range ways {
 		got, after := c.checkAnswer(h, q, how), c.checkAnswer(h, q, plain)
+		if how.do && c.Signing && h.PreferReachable && !c.world.Calm() {
+			got = after // without a server, a signed answer keeps the hosts that are out of reach
+		}
 		if before == after && got != after && (!forwarded || c.world.Calm()) {
 			broken("all ways give the same answer", "%s, %s %s: %s by %+v, but %s by UDP", h.Label, q.Name(), q.Type, got, how, after)
 		}

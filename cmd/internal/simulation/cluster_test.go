@@ -197,6 +197,7 @@ var actions = map[string]map[string]action{
 		"pause":          (*cluster).pause,          // At
 		"disk":           (*cluster).breakDisk,      // At; Value is slow, hung or full
 		"partition":      (*cluster).partition,      // between At and To, or all others
+		"split":          (*cluster).split,          // between the clients At and To, which both have Instance; it ends by itself
 		"drop":           (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name; the Value replies adds those
 		"loss":           (*cluster).degrade,        // Size percent of all packets
 		"resets":         (*cluster).degrade,        // Size percent of all TCP writes

@@ -58,6 +58,7 @@ const certLifetime = 365 * 24 * time.Hour
 func (c *cluster) writeConfig(h *host) {
 	must(os.MkdirAll(h.configDir(), 0o700))
 	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
+	dns["prefer_reachable"] = h.PreferReachable
 	cfg := object{"bind_addr": h.bindAddr(), "dns_config": dns}
 	if h.Zone != "" {
 		cfg["locality"] = object{"region": "eu", "zone": h.Zone}

@@ -17,6 +17,7 @@ func (w *World) Expect(agent string, q Question) Expectation {
 func (w *World) ExpectInZone(server string, q Question) Expectation {
 	at := w.hosts[server].Settings
 	at.Limit, at.PreferLocal = 0, false
+	at.PreferReachable = false
 	return w.expect(server, at, q)
 }
 
@@ -220,6 +221,10 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 	if q.Type == "A" || q.Type == "AAAA" { // the best priority counts, whatever the family of its addresses
 		yield(func(a, b state) bool { return a.Priority < b.Priority }, selected, selected)
 		e.Limit = at.Limit
+	}
+	if at.PreferReachable { // after the priorities, because it causes no failover
+		healthy := surely
+		surely = func(s state) bool { return healthy(s) && !s.outOfReach }
 	}
 	if at.PreferLocal && q.Type != "PTR" { // all zones are in one region
 		distance := func(s state) int { return map[string]int{at.Zone: -1, "": 1}[cmp.Or(s.Zone, s.node.Zone)] }

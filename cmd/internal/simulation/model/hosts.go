@@ -23,6 +23,8 @@ type Settings struct {
 	OnlyPassing bool   `json:",omitempty"`
 	Limit       int    `json:",omitempty"` // a_record_limit
 	Record      string `json:",omitempty"` // the address of the configured record www
+
+	PreferReachable bool `json:",omitempty"`
 }
 
 func (h Host) nodeRow() NodeRow { return NodeRow{h.Node, h.Address, h.Zone, h.Rack} }
@@ -35,6 +37,7 @@ type host struct {
 	current   bool          // it has all changes that the model has expired
 	witnessed []period      // when it was a current server, since it last lost its data
 	vanished  time.Time     // when its host last lost power
+	powerless bool          // it has not started since then
 }
 
 type period struct{ from, to time.Time }
@@ -108,6 +111,10 @@ func (w *World) Started(config Host) {
 		h.startTime = MoveTime
 	}
 	h.started = time.Now()
+	if h.powerless {
+		h.powerless = false
+		h.inReachFrom = h.started.Add(ReachTime)
+	}
 	h.fallBehind()
 	w.Reloaded(config)
 	h.up.set(h.startTime, true)
@@ -159,6 +166,9 @@ func (w *World) Quiet() bool {
 		if !n.up.sure() || slices.ContainsFunc(n.facts(), func(f anyFact) bool { return !f.sure() }) {
 			return false
 		}
+		if n.mayBeOutOfReach() && w.anyPrefersReachable() {
+			return false
+		}
 	}
 	return w.Calm() && w.AllCurrent()
 }
@@ -179,6 +189,7 @@ func (w *World) Stopped(label string, servicesRun bool) {
 		within += GraceTime
 	} else {
 		h.vanished = time.Now()
+		h.powerless = true
 	}
 	h.started = time.Time{}
 	h.fallBehind()

@@ -98,6 +98,8 @@ type OwnNode struct {
 
 // node is a node of the catalog, with all that is on it.
 type node struct {
+	inReachFrom time.Time // see mayBeOutOfReach
+
 	datacenter  string
 	hasAgent    bool
 	copied      bool          // from Kubernetes
@@ -292,6 +294,7 @@ type state struct {
 	onlyHeld    bool   // a hold is its only maintenance
 	unproven    bool   // it may fail a new check, and has passed none
 	grade       grade
+	outOfReach  bool // an agent with prefer_reachable may leave it out
 }
 
 // statuses returns what the checks of a node may say together.
@@ -361,6 +364,7 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 						way := state{Definition: d, node: row, status: s, unproven: n.mayFailFirstCheck(i, d, in)}
 						way.maintenance = own || held
 						way.onlyHeld = held && !own
+						way.outOfReach = n.mayBeOutOfReach()
 
 						ways = append(ways, way)
 					}

@@ -16,6 +16,8 @@ const (
 	StartTime  = 3 * time.Second        // an agent that starts
 	MoveTime   = 10 * time.Second       // an agent that starts with another address, name or enrolment
 	TimerTime  = 6 * time.Second        // added for the end of a timed maintenance, which is rounded up to a second
+	// ReachTime passes before an agent with prefer_reachable answers again with a host that was silent.
+	ReachTime = 10 * time.Second
 	// ElectionTime passes before changes spread again after a server has stopped or started.
 	ElectionTime = 3 * time.Second
 	// HealTime passes before changes spread again after bad weather. TCP alone may wait 8 s to retransmit.

@@ -59,6 +59,7 @@ var uses = []choice{
 	{5, nil, (*drawer).lock},
 	{4, nil, (*drawer).failOver},
 	{1, twoClients, (*drawer).contest},
+	{1, twoClients, (*drawer).split},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "typo", Value: one(d, "stop", "kill")}) }},
@@ -387,7 +388,7 @@ func (d *drawer) down(how string) {
 func (d *drawer) settings() model.Settings {
 	return model.Settings{
 		Zone: one(d, "a", "b"), Rack: one(d, "", "r"+d.unique()), PreferLocal: d.chance(3), OnlyPassing: d.chance(3), Limit: one(d, 0, 0, 0, 1, 2),
-		Record: one(d, "", d.address()),
+		Record: one(d, "", d.address()), PreferReachable: d.chance(2),
 	}
 }
 

@@ -20,6 +20,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.Metrics.Datacenters.Set(rp.ages())
 	rp.Metrics.Cluster.LeaderKnown(rp.Node.HasLeader() && rp.Node.IsServed())
 	rp.Metrics.Cluster.Health(rp.excluded(), rp.Role.verdictsPausedFor() > 0)
+	rp.Metrics.Cluster.OutOfReach(len(rp.Reach.OutOfReach().Names()))
 	rp.Metrics.Cluster.AddressMissing(rp.MissingAddress() != "")
 	rp.Metrics.Cluster.ClockOffset(rp.Node.Clock.Deviation())
 	rp.Metrics.Cluster.NotLeading()

@@ -24,6 +24,7 @@ import (
 	"muster/consensus/enroll"
 	"muster/consensus/federation"
 	"muster/consensus/gossip"
+	"muster/consensus/reach"
 	"muster/consensus/rpc"
 	"muster/dns"
 	"muster/metrics"
@@ -53,6 +54,7 @@ type Reporter struct {
 	Admission            *admission.Control
 	LogCopies            *logging.Copies // nil: none
 	Listeners            *listeners.Keeper
+	Reach                *reach.Tracker
 }
 
 // Stats returns the figures of `muster info`. They use Consul's names where those exist.
@@ -190,6 +192,10 @@ func (rp *Reporter) addDNS(out stats.Values) {
 	}
 	if records := rp.DNS.NotConfirmed(); len(records) > 0 {
 		out.SetText(stats.NotConfirmed, firstOf(records))
+	}
+	if hosts := rp.Reach.OutOfReach().Names(); len(hosts) > 0 {
+		out.SetInt(stats.OutOfReach, len(hosts))
+		out.SetText(stats.OutOfReachHosts, firstOf(hosts))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"muster/catalog/zonekeys"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/federation"
+	"muster/consensus/reach"
 	"muster/dns/dnssec"
 	"muster/dns/resolve"
 )
@@ -22,14 +23,15 @@ type Source struct {
 	enforcer *auth.Enforcer // nil: ACLs are off
 	log      *slog.Logger
 	remote   resolve.Datacenters
+	reach    *reach.Tracker
 
 	keys   atomic.Pointer[loadedKeys] // caches the parsed zone keys
 	access atomic.Pointer[loadedAccess]
 }
 
 // NewSource returns the source for an agent. enforcer is nil if ACLs are off.
-func NewSource(node *cluster.Node, enforcer *auth.Enforcer, views *federation.Views, log *slog.Logger) *Source {
-	return &Source{node: node, enforcer: enforcer, log: log, remote: datacenters{views}}
+func NewSource(node *cluster.Node, enforcer *auth.Enforcer, views *federation.Views, paths *reach.Tracker, log *slog.Logger) *Source {
+	return &Source{node: node, enforcer: enforcer, log: log, remote: datacenters{views}, reach: paths}
 }
 
 // datacenters implements [resolve.Datacenters].
@@ -51,6 +53,9 @@ func (s *Source) View() resolve.View {
 		Node: s.node.Config().NodeName,
 	}
 	v.Serial, v.HasSerial = s.node.FeedSerial()
+	if hosts := s.reach.OutOfReach(); hosts != nil { // the interface must stay nil without any
+		v.OutOfReach = hosts
+	}
 	if s.enforcer != nil && v.Ready { // before that, the tokens may be missing
 		v.Access = s.accessOf(s.enforcer.DNSReader(v.Snapshot, v.Age))
 	}
