@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,14 @@ import (
 
 const servers, clients = 3, 8
 
+// layout says which cluster an event needs.
+type layout struct {
+	clients    int
+	answerSize int                  // of a complete answer; 0 means that it has all clients
+	slow       bool                 // it has slow cables
+	configure  func(h *host, n int) // changes the host with a number; may be nil
+}
+
 // cluster is the hosts of one event. After the first error, its methods do nothing that takes time.
 type cluster struct {
 	ctx                   context.Context
@@ -30,6 +39,7 @@ type cluster struct {
 	all, servers, clients []*host
 	watching              sync.WaitGroup
 	vanished              []*host
+	answerSize            int // the addresses in a complete answer for web
 }
 
 func (c *cluster) check(err error) {
@@ -50,21 +60,26 @@ func (c *cluster) await(what string, holds func() bool) {
 }
 
 // start creates the hosts, and waits until all answers are complete and each client has its lock.
-func (c *cluster) start(o *options, dir string, slow bool) (err error) {
+func (c *cluster) start(o *options, dir string, l layout) (err error) {
 	if c.bridge, err = newBridge(); err != nil {
 		return err
 	}
-	for n := 1; n <= servers+clients; n++ {
+	for n := 1; n <= servers+l.clients; n++ {
 		h := &host{name: fmt.Sprint("c", n-servers), addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(n)}), server: n <= servers}
 		if h.server {
 			h.name = fmt.Sprint("s", n)
 		}
-		h.configure(o.programOf(n, h.server), filepath.Join(dir, h.name))
+		program := o.programOf(n, h.server)
+		h.otherRelease = program != o.muster
+		h.configure(program, filepath.Join(dir, h.name))
+		if l.configure != nil {
+			l.configure(h, n)
+		}
 		if h.ns, err = newNamespace(); err != nil {
 			return err
 		}
 		c.all = append(c.all, h)
-		if err := errors.Join(c.bridge.plug(h, slow), h.ns.do(func() (err error) {
+		if err := errors.Join(c.bridge.plug(h, l.slow), h.ns.do(func() (err error) {
 			h.dns, err = net.Dial("udp", "127.0.0.1:8600")
 			return err
 		})); err != nil {
@@ -73,6 +88,7 @@ func (c *cluster) start(o *options, dir string, slow bool) (err error) {
 		c.watching.Go(func() { h.watch(c.ctx) })
 	}
 	c.servers, c.clients = c.all[:servers], c.all[servers:]
+	c.answerSize = cmp.Or(l.answerSize, l.clients)
 	c.boot(c.servers...)
 	c.leader() // otherwise all clients follow the server that is ready first
 	c.boot(c.clients...)
@@ -99,7 +115,7 @@ func (c *cluster) awaitComplete() {
 	c.await("complete answers", func() bool {
 		return !slices.ContainsFunc(c.all, func(h *host) bool {
 			recent := h.answersSince(time.Now().Add(-4 * queryInterval))
-			return len(recent) == 0 || len(recent[len(recent)-1].addrs) < clients
+			return len(recent) == 0 || len(recent[len(recent)-1].addrs) < c.answerSize
 		})
 	})
 }

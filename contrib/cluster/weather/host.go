@@ -27,7 +27,10 @@ type host struct {
 	name   string
 	addr   netip.Addr
 	server bool
+	zone   string // empty outside the incidents of zones
 	ns     namespace
+
+	otherRelease bool // it may not know the newest keys
 
 	agent   *fleet.Agent
 	backend *http.Server // nil while it is down
@@ -54,9 +57,15 @@ func (h *host) configure(program, dir string) {
 	if h.server {
 		config["server"], config["bootstrap_expect"] = true, servers
 	} else {
-		config["service"] = map[string]any{"name": "web", "port": 8080, "check": map[string]string{"http": "http://127.0.0.1:8080/", "interval": "1s", "timeout": "10s"}}
+		config["service"] = service("web")
 	}
 	h.agent.Settings = config
+}
+
+// service returns the definition of an instance at the host's backend.
+func service(name string) map[string]any {
+	check := map[string]string{"http": "http://127.0.0.1:8080/", "interval": "1s", "timeout": "10s"}
+	return map[string]any{"name": name, "port": 8080, "check": check}
 }
 
 func (h *host) startAgent() error { return h.ns.do(h.agent.Start) }
@@ -121,13 +130,11 @@ const queryInterval = 50 * time.Millisecond
 
 // watch records the host's answers until ctx ends. It records nothing while the agent does not answer.
 func (h *host) watch(ctx context.Context) {
-	question := dnsmessage.Question{Name: dnsmessage.MustNewName("web.service.consul."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}
 	buf := make([]byte, 1500)
 	for id := uint16(0); ctx.Err() == nil; id++ {
 		next := time.Now().Add(queryInterval)
-		query, _ := (&dnsmessage.Message{Header: dnsmessage.Header{ID: id}, Questions: []dnsmessage.Question{question}}).Pack() // it is valid
 		_ = h.dns.SetDeadline(next)
-		_, err := h.dns.Write(query)
+		_, err := h.dns.Write(addressQuery("web", id))
 		for err == nil {
 			var n int
 			var reply dnsmessage.Message
@@ -139,13 +146,25 @@ func (h *host) watch(ctx context.Context) {
 	}
 }
 
-func (h *host) record(reply *dnsmessage.Message) {
-	a := answer{at: time.Now()}
+func addressQuery(service string, id uint16) []byte {
+	name := dnsmessage.MustNewName(service + ".service.consul.")
+	question := dnsmessage.Question{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}
+
+	query, _ := (&dnsmessage.Message{Header: dnsmessage.Header{ID: id}, Questions: []dnsmessage.Question{question}}).Pack() // it is valid
+	return query
+}
+
+func addressesIn(reply *dnsmessage.Message) (addrs []netip.Addr) {
 	for _, r := range reply.Answers {
 		if body, is := r.Body.(*dnsmessage.AResource); is {
-			a.addrs = append(a.addrs, netip.AddrFrom4(body.A))
+			addrs = append(addrs, netip.AddrFrom4(body.A))
 		}
 	}
+	return addrs
+}
+
+func (h *host) record(reply *dnsmessage.Message) {
+	a := answer{at: time.Now(), addrs: addressesIn(reply)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.answers = append(h.answers, a)

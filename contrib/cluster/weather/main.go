@@ -21,6 +21,7 @@ import (
 type options struct {
 	muster, other, otherOn string
 	dir, run               string
+	prefer                 string
 	parallel               int
 	wide                   bool
 }
@@ -48,16 +49,26 @@ func main() {
 	flag.StringVar(&o.otherOn, "other-on", "half", "where that runs: servers, clients, half or all")
 	flag.StringVar(&o.dir, "dir", ".", "the directory for data and logs")
 	flag.StringVar(&o.run, "run", "", "a regular expression that selects events")
+	flag.StringVar(&o.prefer, "prefer", "reachable", "the key of the agents in the incidents of zones: reachable, local or none")
 	flag.IntVar(&o.parallel, "parallel", 1, "clusters that run at the same time")
 	flag.BoolVar(&o.wide, "wide", false, "add "+slack.String()+" to each deadline")
 	flag.Parse()
 	selected, err := regexp.Compile(o.run)
-	if err != nil || o.parallel < 1 || !slices.Contains([]string{"servers", "clients", "half", "all"}, o.otherOn) {
+	knownPlace := slices.Contains([]string{"servers", "clients", "half", "all"}, o.otherOn)
+	knownKey := slices.Contains([]string{"reachable", "local", "none"}, o.prefer)
+	if err != nil || o.parallel < 1 || !knownPlace || !knownKey {
 		flag.Usage()
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	good := runAll(ctx, &o, slices.DeleteFunc(events(), func(e event) bool { return !selected.MatchString(e.name) }))
+
+	good := true
+	for _, t := range tables() {
+		t.trials = slices.DeleteFunc(t.trials, func(t trial) bool { return !selected.MatchString(t.name) })
+		if len(t.trials) > 0 && !runAll(ctx, &o, t) {
+			good = false
+		}
+	}
 	if stop(); !good {
 		os.Exit(1)
 	}
@@ -69,8 +80,44 @@ type row struct {
 	good bool
 }
 
-// runAll prints the table, and reports whether all figures are within their limits.
-func runAll(ctx context.Context, o *options, list []event) bool {
+// cell returns the text of a figure, and marks one that is over its limit.
+func (r *row) cell(text string, within bool) string {
+	if !within {
+		r.good = false
+		text += " OVER"
+	}
+	return text
+}
+
+// trial measures one row, in a cluster of its own.
+type trial struct {
+	name    string
+	measure func(ctx context.Context, o *options, dir string) row
+}
+
+// table is the trials that have the same figures.
+type table struct {
+	name, header string
+	trials       []trial
+}
+
+func tables() []table {
+	hosts := table{name: "event", header: "| event | dead answered | healthy missing | locks lost |\n|---|---|---|---|"}
+	for _, e := range events() {
+		hosts.trials = append(hosts.trials, trial{e.name, e.measure})
+	}
+
+	zones := table{name: "incident", header: "| incident | requests lost | healthy missing |\n|---|---|---|"}
+	for _, i := range incidents() {
+		zones.trials = append(zones.trials, trial{i.name, i.measure})
+	}
+
+	return []table{hosts, zones}
+}
+
+// runAll prints a table, and reports whether all figures are within their limits.
+func runAll(ctx context.Context, o *options, t table) bool {
+	list := t.trials
 	rows, next := make([]chan row, len(list)), make(chan int, len(list))
 	for i := range list {
 		rows[i] = make(chan row, 1)
@@ -82,11 +129,12 @@ func runAll(ctx context.Context, o *options, list []event) bool {
 	for range o.parallel {
 		work.Go(func() {
 			for i := range next {
-				rows[i] <- run(ctx, o, list[i], filepath.Join(o.dir, strconv.Itoa(i+1)))
+				rows[i] <- list[i].measure(ctx, o, filepath.Join(o.dir, t.name+strconv.Itoa(i+1)))
 			}
 		})
 	}
-	fmt.Println("| event | dead answered | healthy missing | locks lost |\n|---|---|---|---|")
+	fmt.Println(t.header)
+	defer fmt.Println()
 	good := true
 	for i := range list {
 		r := <-rows[i]
@@ -96,11 +144,11 @@ func runAll(ctx context.Context, o *options, list []event) bool {
 	return good
 }
 
-func run(ctx context.Context, o *options, e event, dir string) row {
+func (e event) measure(ctx context.Context, o *options, dir string) row {
 	c := &cluster{}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	defer c.close()
-	if err := c.start(o, dir, e.slow); err != nil {
+	if err := c.start(o, dir, layout{clients: clients, slow: e.slow}); err != nil {
 		return row{text: "cannot start: " + err.Error()}
 	}
 	f := e.run(c)
@@ -109,22 +157,15 @@ func run(ctx context.Context, o *options, e event, dir string) row {
 		return row{text: "failed: " + err.Error()}
 	}
 	r := row{good: true}
-	cell := func(text string, within bool) string {
-		if !within {
-			r.good = false
-			text += " OVER"
-		}
-		return text
-	}
-	dead, healthy, locks := "-", cell(seconds(f.missing), f.missing == 0), "-"
+	dead, healthy, locks := "-", r.cell(seconds(f.missing), f.missing == 0), "-"
 	if e.limit > 0 {
-		dead = cell(seconds(f.dead), o.inTime(f.dead, e.limit))
+		dead = r.cell(seconds(f.dead), o.inTime(f.dead, e.limit))
 	}
 	if f.back > 0 {
-		healthy += "; itself " + cell(seconds(f.back), o.inTime(f.back, backLimit))
+		healthy += "; itself " + r.cell(seconds(f.back), o.inTime(f.back, backLimit))
 	}
 	if lost >= 0 {
-		locks = cell(strconv.Itoa(lost), lost == 0)
+		locks = r.cell(strconv.Itoa(lost), lost == 0)
 	}
 	r.text = dead + " | " + healthy + " | " + locks
 	return r
