@@ -27,6 +27,10 @@
 # -settle 20s, beside the last release. The four clusters run one after the other, in about six minutes. They need two
 # cores that do nothing else.
 #
+# With -hosts as the first flag it measures what a client costs its host: idle, with checks, and among 10,000 instances that
+# keep changing. This tree, the last release and the Consul that CONSUL names run side by side, for 20 minutes. CPU time is a
+# multiple of Consul's. The figure for writes needs a TMPDIR on a disk.
+#
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.
 #
@@ -55,6 +59,10 @@ case ${1:-} in
   -agents)
     RELEASED=${RELEASED:-none}
     set -- "$@" -consul "${CONSUL:-}"
+    ;;
+  -hosts)
+    release=$last_release
+    set -- -settle 70s -quiet 3m "$@" -consul "${CONSUL:-}"
     ;;
   -enrolled)
     release=$last_release

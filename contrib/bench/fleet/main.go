@@ -39,6 +39,9 @@ type options struct {
 
 	instances int // if not 0, measure a catalog of this size instead
 
+	hosts    bool          // measure what a client costs its host instead
+	changing time.Duration // how long that is measured in a large cluster
+
 	agents   int      // if not 0, measure this many real clients instead
 	parts    []string // of that measurement
 	wave     int      // clients that start together
@@ -66,7 +69,9 @@ func parse(args []string) (o options, err error) {
 	f.IntVar(&o.writes, "writes", 100, "keys written per second while the clients are measured again; 0 skips this part")
 	f.IntVar(&o.instances, "instances", 0, "measure instead how agents start, save and restore with so many instances")
 	f.IntVar(&o.agents, "agents", 0, "measure instead so many real clients with five checked services each")
-	f.StringVar(&o.consul, "consul", "", "with -agents: a Consul binary to measure afterwards")
+	f.BoolVar(&o.hosts, "hosts", false, "measure instead what a client costs its host; -quiet 0 skips the clients with checks")
+	f.DurationVar(&o.changing, "changing", 14*time.Minute, "with -hosts: how long a large catalog changes; 0 skips this part")
+	f.StringVar(&o.consul, "consul", "", "with -agents or -hosts: a Consul binary to measure too")
 	f.BoolVar(&o.enrolled, "enrolled", false, "with -agents: also measure each program in a cluster with TLS, ACLs and encrypted gossip")
 	f.IntVar(&o.wave, "wave", 20, "with -agents: how many clients start together; all at once can overload two cores")
 	selected := f.String("parts", "pause,changes,failures,services", "with -agents: what to measure after the start")
@@ -115,7 +120,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if o.released != "" && o.enrolled {
 		all = append(all, &subject{label: "released, enrolled", program: o.released, enrolled: true})
 	}
-	if o.consul != "" && o.agents > 0 {
+	if o.consul != "" && (o.agents > 0 || o.hosts) {
 		all = append(all, &subject{label: "Consul", program: o.consul})
 	}
 	defer func() {
@@ -127,6 +132,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}()
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
+	}
+	if o.hosts {
+		return measureHosts(ctx, o, all, out)
 	}
 	if o.agents > 0 {
 		return measureAgents(ctx, o, all, out)
