@@ -7,6 +7,7 @@ package owndelay
 
 import (
 	"context"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -21,6 +22,9 @@ const (
 	idleStep  = 250 * time.Millisecond
 	alertStep = 20 * time.Millisecond
 	alertTime = 5 * time.Second
+	// On a beat, an idle step ends at the next beat, except for one in offBeatEvery. A CPU quota stops a process in the
+	// same part of every 100 ms. All beats could fall into the other part, and the Meter would then never be late.
+	offBeatEvery = 5
 	// tolerance is the delay that every scheduler causes. It does not count.
 	tolerance = 20 * time.Millisecond
 
@@ -32,7 +36,11 @@ const (
 // Meter measures the own delay. It is safe for concurrent use. A nil Meter sees none, and neither does a zero one
 // before Run.
 type Meter struct {
+	// Beat lets most steps end when the process wakes up anyway. It may be nil. Set it before Run.
+	Beat *wait.Beat
+
 	mu     sync.Mutex
+	steps  int           // counts the idle steps
 	due    time.Time     // the end of the current step
 	total  time.Duration // of the steps that have ended
 	recent []span        // their delays within the Window, oldest first
@@ -64,12 +72,26 @@ func (m *Meter) nextStep() time.Duration {
 		m.recent = m.recent[1:]
 	}
 
-	step := idleStep
-	if n := len(m.recent); n > 0 && now.Sub(m.recent[n-1].to) < alertTime {
-		step = alertStep
+	step := alertStep
+	if n := len(m.recent); n == 0 || now.Sub(m.recent[n-1].to) >= alertTime {
+		step = m.nextIdleStep()
 	}
 
 	m.due = now.Add(step)
+	return step
+}
+
+// nextIdleStep returns the length of a step while there is no recent delay.
+func (m *Meter) nextIdleStep() time.Duration {
+	if m.Beat == nil {
+		return idleStep
+	}
+
+	step := m.Beat.Until(wait.BeatPeriod)
+	m.steps++
+	if m.steps%offBeatEvery == 0 {
+		return rand.N(step)
+	}
 	return step
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/catalog/pkg/throttle"
-	"muster/catalog/pkg/wait"
 )
 
 // Advice says what to do about a starved agent.
@@ -19,7 +18,7 @@ const warnLookInterval = 2 * time.Second
 func (m *Meter) Warn(ctx context.Context, log *slog.Logger) {
 	lines := throttle.Log{Interval: time.Minute, MaxInterval: 15 * time.Minute}
 
-	for wait.Sleep(ctx, warnLookInterval) == nil {
+	for m.Beat.Tick(ctx, warnLookInterval) == nil {
 		if m.Starved() && lines.Allow() {
 			delay := m.Within(Window).Round(100 * time.Millisecond)
 			log.Warn("this agent is short of CPU, so it answers late and finds failures late",

@@ -1,4 +1,4 @@
-// Package wait provides cancellable sleeps and exponential backoff.
+// Package wait provides cancellable sleeps, exponential backoff, and a shared beat for periodic jobs.
 package wait
 
 import (
