@@ -90,6 +90,10 @@ func (s *Snapshot) ACLIndex() uint64 {
 	return s.versionIndex(resACL)
 }
 
+// AccessIndex returns the raft index of the last change to a row by which a client grants access, or 0. Prepared
+// queries count, because each answers with the rights of its own token.
+func (s *Snapshot) AccessIndex() uint64 { return max(s.ACLIndex(), s.versionIndex(resQueries)) }
+
 // ACLChanged returns a channel that closes when a token, policy or role may have changed. Blocking queries and streams
 // then check their permissions again.
 func (s *Snapshot) ACLChanged() <-chan struct{} { return s.watch(watchResource(resACL)) }

@@ -2,7 +2,6 @@ package view
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -10,13 +9,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"reflect"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
@@ -148,35 +145,6 @@ func damage(err error) error {
 	return err
 }
 
-const (
-	saveInterval = 5 * time.Second
-	// saveShare limits saving to 1/saveShare of the time, which matters for large copies that keep changing.
-	saveShare = 400
-	// maxSavePause limits what a crash loses on a disk that stays slow.
-	maxSavePause = 10 * time.Minute
-	// coordinateSaveInterval applies when only coordinates changed. In a large cluster some always do.
-	coordinateSaveInterval = 2 * time.Minute
-	seenInterval           = 30 * time.Second
-)
-
-// saver keeps the copy on disk.
-type saver struct {
-	view *View
-	path string
-
-	saved   uint64     // revision of the rows on disk
-	savedAt time.Time  // when they were saved
-	header  fileHeader // as saved; Rows is 0 while nothing is saved
-	next    time.Time  // earliest time of the next save
-	failing bool       // the last save failed and was logged
-}
-
-// headerChanged reports whether the DNSSEC keys or the datacenters on disk are outdated. A restart with those would not
-// find the saved signatures, or would fail over to a datacenter in maintenance. So a change is saved without delay.
-func (s *saver) headerChanged() bool {
-	return !reflect.DeepEqual(s.view.ZoneKeys().Redact(), s.header.ZoneKeys) || !reflect.DeepEqual(namesOnly(s.view.Datacenters()), s.header.Datacenters)
-}
-
 // namesOnly returns the part of a list that failover needs. It always fits into a header.
 func namesOnly(list *catalog.Datacenters) *catalog.Datacenters {
 	if list == nil {
@@ -190,82 +158,6 @@ func namesOnly(list *catalog.Datacenters) *catalog.Datacenters {
 		out.Stopped = append(out.Stopped, catalog.StoppedFailover{Datacenter: d.Datacenter})
 	}
 	return out
-}
-
-func newSaver(v *View) *saver { return &saver{view: v, path: v.cfg.File} }
-
-func (s *saver) seenPath() string { return s.path + ".seen" }
-
-// run saves periodically until ctx ends.
-func (s *saver) run(ctx context.Context) {
-	pace := wait.Pace{Factor: saveShare, Max: maxSavePause}
-	tick := time.NewTicker(saveInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		began := time.Now()
-		if began.Before(s.next) && !s.headerChanged() {
-			continue
-		}
-
-		before := s.saved
-		s.save(false)
-		if s.saved != before || s.failing { // only the rows are costly
-			s.next = began.Add(pace.After(time.Since(began)))
-		}
-	}
-}
-
-// save writes the rows if they changed. Otherwise it writes only the time at which they were current, if the saved time
-// is old, the updates have stopped, or this is the last save.
-func (s *saver) save(last bool) {
-	v := s.view
-	v.mu.Lock()
-	revision, answers, current := v.sync.revisions, v.sync.answers, v.sync.current
-	fieldLevel := v.sync.fieldLevel
-	age := v.sync.age()
-	v.mu.Unlock()
-
-	if current.IsZero() {
-		if revision == s.saved {
-			return // no server has sent anything, so the saved copy is as good
-		}
-		// The server may have died between its rows and the status that confirms them. DNS answers from these rows, and
-		// needs them after a restart.
-		current = time.Now().Add(-age)
-	}
-
-	// A failover compares the ages of the copies, also after a crash. So a copy without updates needs its exact time.
-	last = last || time.Since(current) > staleSource
-	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.headerChanged() {
-		return // a newer header would claim that the saved coordinates are current
-	}
-	// Read the rows after the time, so that they are never older than it claims.
-	rows := v.state.Changes().Snapshot()
-	var err error
-	l := fileHeader{
-		Datacenter: v.cfg.Datacenter, Rows: s.header.Rows, Index: rows.Index, Current: current.Round(0).UTC(),
-		ZoneKeys: v.ZoneKeys().Redact(), Datacenters: namesOnly(v.Datacenters()), FieldLevel: fieldLevel, Exact: true,
-	}
-	switch {
-	case revision != s.saved || s.header.Rows == 0:
-		l.Rows = max(time.Now().UnixNano(), s.header.Rows+1)
-		if err = atomicfile.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
-			s.saved, s.savedAt, s.header = revision, time.Now(), l
-		}
-	case l.Current.Sub(s.header.Current) >= seenInterval, s.headerChanged(), last && l.Current.After(s.header.Current):
-		if err = atomicfile.ReplaceBy(s.seenPath(), l.write); err == nil {
-			s.header = l
-		}
-	}
-	if err != nil && !s.failing {
-		v.cfg.Logger.Error("catalog cannot be saved", "file", s.path, "error", err)
-	}
-	s.failing = err != nil
 }
 
 // load loads the saved copy, if there is one. Without it the view waits for a server.

@@ -223,6 +223,7 @@ func (s *stream) applyChanges(payload []byte) error {
 	case len(m.list) == 0:
 		return nil
 	}
+	accessBefore := s.view.state.Snapshot().AccessIndex()
 	for i, a := range s.view.state.ApplyAll(m.list) {
 		if a.Err != nil {
 			s.differs(fmt.Errorf("step %d, which the server applied, fails here: %w", m.list[i].Index, a.Err))
@@ -230,10 +231,11 @@ func (s *stream) applyChanges(payload []byte) error {
 	}
 	s.at = m.to
 	if m.rows {
-		s.view.changed(!slices.ContainsFunc(m.list, func(step state.LogEntry) bool {
+		onlyCoordinates := !slices.ContainsFunc(m.list, func(step state.LogEntry) bool {
 			_, moves := step.Command.(*command.UpdateCoordinates)
 			return step.Command != nil && !moves
-		}))
+		})
+		s.view.changed(onlyCoordinates, s.view.state.Snapshot().AccessIndex() != accessBefore)
 		s.view.cfg.Metrics.Applied()
 	}
 	return s.repair()

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 	"muster/metrics"
@@ -33,6 +34,7 @@ type Config struct {
 	Open func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error)
 	// MaxStale is the age beyond which the copy is not Ready. 0 means no limit.
 	MaxStale time.Duration
+	Beat     *wait.Beat // times the saves; it may be nil
 	Logger   *slog.Logger
 	Metrics  *metrics.View // nil: none
 }
@@ -79,6 +81,7 @@ type syncState struct {
 	disconnectedAt time.Time // since when there is no feed; zero while there is one
 	revisions      uint64    // grows with each change of rows
 	answers        uint64    // the last revision that changed more than coordinates
+	access         uint64    // the last revision that may have changed who has access to what
 	fieldLevel     int       // see fields.go
 	// datacenters is the list from the last server.
 	datacenters *catalog.Datacenters
@@ -218,12 +221,15 @@ func (v *View) confirm(current time.Time, leader string) {
 }
 
 // changed records a change of rows. onlyCoordinates means that nothing else changed.
-func (v *View) changed(onlyCoordinates bool) {
+func (v *View) changed(onlyCoordinates, access bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.sync.revisions++
 	if !onlyCoordinates {
 		v.sync.answers = v.sync.revisions
+	}
+	if access {
+		v.sync.access = v.sync.revisions
 	}
 }
 
@@ -243,6 +249,7 @@ func (v *View) replaced(fieldLevel int) bool {
 	}
 	s.has, s.revisions = true, s.revisions+1
 	s.answers = s.revisions
+	s.access = s.revisions
 	s.fieldLevel = fieldLevel
 	return again
 }
