@@ -4,18 +4,13 @@ import (
 	"cmp"
 	"context"
 	"debug/buildinfo"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -115,19 +110,14 @@ func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
 	lastListed := began
 	backoff := wait.Backoff{Min: time.Millisecond, Max: 200 * time.Millisecond}
 	for time.Since(lastListed) < listTimeout && time.Since(began) < acceptTimeout {
-		for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-			table, err := os.ReadFile(name)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // tcp6 is missing without IPv6
-				return peer{}, fmt.Errorf("the listener's user is not known: %w", err)
-			}
-
-			uid, inode, found := establishedSocket(string(table), remote, local)
-			if found && inode != noInode {
-				return peer{uid, func() string { return holderOf(inode) }}, nil
-			}
-			if found {
-				lastListed = time.Now()
-			}
+		other, found, err := findSocket(remote, local)
+		switch {
+		case err != nil:
+			return peer{}, fmt.Errorf("the listener's user is not known: %w", err)
+		case found && other.inode != noInode:
+			return peer{other.uid, func() string { return holderOf(other.inode) }}, nil
+		case found:
+			lastListed = time.Now()
 		}
 
 		if err := wait.Sleep(ctx, backoff.Next()); err != nil {
@@ -154,42 +144,4 @@ func checkLocal(addr netip.Addr) error {
 		}
 	}
 	return errors.New("the listener is on another host")
-}
-
-// establishedSocket looks for the established socket at one address that is connected to another. The table has the
-// form of /proc/net/tcp; see proc_net(5).
-func establishedSocket(table string, at, to netip.AddrPort) (uid int, inode string, found bool) {
-	const established = "01"
-	own, other := spellings(at), spellings(to)
-	for line := range strings.Lines(table) {
-		if f := strings.Fields(line); len(f) > 9 && slices.Contains(own, f[1]) && slices.Contains(other, f[2]) && f[3] == established {
-			uid, err := strconv.Atoi(f[7])
-			return uid, f[9], err == nil
-		}
-	}
-	return 0, "", false
-}
-
-// spellings returns an address as the tables of IPv4 and IPv6 print it: in words of the host's byte order.
-func spellings(at netip.AddrPort) (all []string) {
-	long := at.Addr().As16()
-	for _, raw := range [][]byte{at.Addr().Unmap().AsSlice(), long[:]} {
-		var text []byte
-		for word := range slices.Chunk(raw, 4) {
-			text = fmt.Appendf(text, "%08X", binary.NativeEndian.Uint32(word))
-		}
-		all = append(all, fmt.Sprintf("%s:%04X", text, at.Port()))
-	}
-	return all
-}
-
-// holderOf returns the directory in /proc of a process that holds a socket, or "" if none is visible.
-func holderOf(inode string) string {
-	links, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
-	for _, link := range links {
-		if target, err := os.Readlink(link); err == nil && target == "socket:["+inode+"]" {
-			return filepath.Dir(filepath.Dir(link))
-		}
-	}
-	return ""
 }
