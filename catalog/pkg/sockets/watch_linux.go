@@ -1,4 +1,4 @@
-package listeners
+package sockets
 
 import (
 	"context"
@@ -8,9 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watch implements Host. It only needs to know that a message has come, so it parses none. The subscriptions of the
-// library netlink would parse each, and would end when the kernel drops some in a burst.
-func (system) Watch(ctx context.Context, changed func()) error {
+// WatchHost calls changed once it watches, and after each change of the host's interfaces or addresses. It returns when
+// ctx ends or the watch fails.
+//
+// It only needs to know that a message has come, so it parses none. The subscriptions of the library netlink would parse
+// each, and would end when the kernel drops some in a burst.
+func WatchHost(ctx context.Context, changed func()) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {
 		return os.NewSyscallError("socket", err)

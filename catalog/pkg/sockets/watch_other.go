@@ -1,11 +1,11 @@
 //go:build !linux
 
-package listeners
+package sockets
 
 import (
 	"context"
 	"errors"
 )
 
-// Watch implements Host.
-func (system) Watch(context.Context, func()) error { return errors.ErrUnsupported }
+// WatchHost fails, because only Linux announces the changes of its interfaces here.
+func WatchHost(context.Context, func()) error { return errors.ErrUnsupported }

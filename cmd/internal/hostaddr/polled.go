@@ -1,13 +1,14 @@
 package hostaddr
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
 	"muster/catalog/pkg/sockets"
 )
 
-// Polled is a [System] for one goroutine that asks each second. A full listing costs five times as much as the bare
+// Polled is a [System] for one goroutine that may ask each second. A full listing costs five times as much as the bare
 // addresses, which would show in an idle agent's CPU time. So Polled repeats it only when those have changed.
 type Polled struct {
 	System
@@ -38,4 +39,10 @@ func (p *Polled) Addrs() (Addrs, error) {
 	p.bare = bare
 	p.full = full
 	return full, nil
+}
+
+// Watch calls changed once it watches, and after each change of an interface or an address. It returns when ctx ends or
+// the watch fails. It may run beside Addrs.
+func (*Polled) Watch(ctx context.Context, changed func()) error {
+	return sockets.WatchHost(ctx, changed)
 }

@@ -14,6 +14,7 @@ import (
 	"math/bits"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -46,7 +47,9 @@ type Watcher struct {
 	Logger *slog.Logger
 	// OnlyServer reports whether the agent is a server that needs no other to lead. nil means that it is not.
 	OnlyServer func() bool
+	Beat       *wait.Beat // may be nil
 
+	changes  changes
 	before   hostaddr.Addrs // the host's addresses at the last look that missed none
 	misses   int            // looks since then
 	calm     int            // looks since the host's addresses have changed
@@ -71,6 +74,12 @@ func (w *Watcher) Run(ctx context.Context) *config.Config {
 		w.saved = r.File()
 	}
 
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() { w.watchHost(ctx) })
+
 	for {
 		next, err := w.look(ctx)
 		if next != nil {
@@ -78,9 +87,29 @@ func (w *Watcher) Run(ctx context.Context) *config.Config {
 		}
 		w.report(err)
 
-		if wait.Sleep(ctx, interval) != nil {
+		if w.awaitLook(ctx, err == nil && w.misses == 0) != nil {
 			return nil
 		}
+	}
+}
+
+// awaitLook waits until the next look is due. An agent that is not settled counts its looks as time, so it gets each
+// after a whole interval. A settled one skips those at which nothing has changed.
+func (w *Watcher) awaitLook(ctx context.Context, settled bool) error {
+	if !settled {
+		return wait.Sleep(ctx, interval)
+	}
+
+	for began := time.Now(); ; {
+		if err := w.Beat.Tick(ctx, interval); err != nil {
+			return err
+		}
+
+		mustChoose := w.Running.AddrChoice.Interim && isTimeToChoose(w.calm+1)
+		if w.changes.take() || mustChoose || time.Since(began) >= restInterval {
+			return nil
+		}
+		w.calm++
 	}
 }
 

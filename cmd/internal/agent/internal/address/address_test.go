@@ -113,7 +113,7 @@ func TestWatcher(t *testing.T) {
 		{name: "or gets it as its first", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{"", public, public}, want: "127.0.0.1", logged: "would open gossip"},
 		{name: "loopback on purpose", config: `{"bind_addr": "127.0.0.1"}`, looks: []string{"", old, reboot, old}, want: "127.0.0.1"},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		play := func(t *testing.T, announces bool) {
 			synctest.Test(t, func(t *testing.T) {
 				o := config.LoadOptions{Flags: map[string]any{"data_dir": t.TempDir(), "node_name": "n1"}}
 				if tc.config != "" {
@@ -124,7 +124,7 @@ func TestWatcher(t *testing.T) {
 				var log bytes.Buffer
 				for life := range strings.SplitSeq(strings.Join(tc.looks, "|"), "|"+reboot+"|") {
 					o.Host = scriptedHost{time.Now(), strings.Split(life, "|")}
-					runLife(t, o, fakeAgent{&did}, slog.New(slog.NewTextHandler(&log, nil)))
+					runLife(t, o, announces, fakeAgent{&did}, slog.New(slog.NewTextHandler(&log, nil)))
 				}
 
 				if got := strings.Join(slices.Compact(did), ", "); got != tc.want {
@@ -137,13 +137,21 @@ func TestWatcher(t *testing.T) {
 					t.Errorf("one problem was logged several times:\n%s", &log)
 				}
 			})
-		})
+		}
+
+		t.Run(tc.name, func(t *testing.T) { play(t, false) })
+		t.Run(tc.name+", announced", func(t *testing.T) { play(t, true) })
 	}
 }
 
 // runLife starts an agent, and moves it as the program does until the host's script ends.
-func runLife(t *testing.T, o config.LoadOptions, agent fakeAgent, log *slog.Logger) {
-	looks := len(o.Host.(scriptedHost).looks)
+func runLife(t *testing.T, o config.LoadOptions, announces bool, agent fakeAgent, log *slog.Logger) {
+	script := o.Host.(scriptedHost)
+	if announces {
+		o.Host = &announcingHost{scriptedHost: script}
+	}
+
+	looks := len(script.looks)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(looks)*interval-interval/2)
 	defer cancel()
 

@@ -23,6 +23,11 @@ type system struct{}
 // Prefixes implements Host.
 func (system) Prefixes() ([]netip.Prefix, error) { return sockets.HostPrefixes() }
 
+// Watch implements Host.
+func (system) Watch(ctx context.Context, changed func()) error {
+	return sockets.WatchHost(ctx, changed)
+}
+
 // simulated is a host in memory. It shows no interfaces, so the Keeper polls.
 type simulated struct{}
 
