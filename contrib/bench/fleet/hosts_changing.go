@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"muster/catalog/pkg/wait"
 	"muster/contrib/bench/names"
+	"muster/contrib/cluster/fleet"
 )
 
 // changingSet is the large catalog of the table of hosts.
@@ -45,7 +47,7 @@ func (b *hostBench) measureChangingCatalog(ctx context.Context) error {
 		}
 	}
 
-	var written []writeLog
+	var written map[*fleet.Agent]writeLog
 	err := watchGroups(groups, func() (err error) {
 		written, err = b.changeFor(ctx, b.changing, &changes)
 		return err
@@ -56,15 +58,20 @@ func (b *hostBench) measureChangingCatalog(ctx context.Context) error {
 
 	b.recordCPU(fmt.Sprintf("%d instances, %d changes a second", changingSet.Len(), changesPerSecond), "<= 1.8", groups)
 	for column, s := range b.subjects {
-		server, err := readUsage(s.cluster.Servers()[0].PID())
-		if err != nil {
+		client, server := s.cluster.Last(), s.cluster.Servers()[0]
+		serverUsage, errUsage := readUsage(server.PID())
+		clientData, errClient := client.DataBytes()
+		serverData, errServer := server.DataBytes()
+		if err := errors.Join(errUsage, errClient, errServer); err != nil {
 			return err
 		}
 
-		const secondsPerDay = 24 * 60 * 60
-		b.table.set("  that client's writes, in GB a day", "<= 1", column, fmt.Sprintf("%.2f", written[column].rate()*secondsPerDay/1e9))
+		const daily = 24 * 60 * 60 / 1e9 // from bytes a second to GB a day
+		b.table.set("  that client's writes, in GB a day", "<= 1", column, fmt.Sprintf("%.2f", written[client].rate()*daily))
 		b.table.set("  that client's memory", "", column, fmt.Sprintf("%.0f MiB", groups[column].used.Anon))
-		b.table.set("  the server's peak memory", "", column, fmt.Sprintf("%d MiB", server.peak>>10))
+		b.table.set("  the server's writes, in GB a day", "", column, fmt.Sprintf("%.2f", written[server].rate()*daily))
+		b.table.set("  the server's peak memory", "", column, fmt.Sprintf("%d MiB", serverUsage.peak>>10))
+		b.table.set("  data directory: client; server", "", column, fmt.Sprintf("%.1f; %.0f MB", float64(clientData)/1e6, float64(serverData)/1e6))
 	}
 	return nil
 }
@@ -104,25 +111,27 @@ func (s *subject) commit(ctx context.Context, operations ...object) error {
 }
 
 // changeFor lets one instance after the other fail and recover, in all clusters. changes counts on from call to call.
-// It returns what one client of each program has written meanwhile.
-func (b *hostBench) changeFor(ctx context.Context, d time.Duration, changes *int) ([]writeLog, error) {
-	written := make([]writeLog, len(b.subjects))
+// It returns what the server and one client of each program have written meanwhile.
+func (b *hostBench) changeFor(ctx context.Context, d time.Duration, changes *int) (map[*fleet.Agent]writeLog, error) {
+	written := map[*fleet.Agent]writeLog{}
 
 	for began, step := time.Now(), 1; time.Since(began) < d; step++ {
 		instance := changingSet.Instance(*changes / 2 % changingSet.Len())
 		change := setCheck(instance, []string{"critical", "passing"}[*changes%2])
 		*changes++
 
-		for i, s := range b.subjects {
+		for _, s := range b.subjects {
 			if err := s.commit(ctx, change); err != nil {
 				return nil, fmt.Errorf("%s: %w", s.label, err)
 			}
 
-			bytes, err := writtenBytes(s.cluster.Last().PID())
-			if err != nil {
-				return nil, err
+			for _, a := range []*fleet.Agent{s.cluster.Servers()[0], s.cluster.Last()} {
+				bytes, err := writtenBytes(a.PID())
+				if err != nil {
+					return nil, err
+				}
+				written[a] = append(written[a], writeSample{time.Since(began), bytes})
 			}
-			written[i] = append(written[i], writeSample{time.Since(began), bytes})
 		}
 
 		due := began.Add(time.Duration(step) * time.Second / changesPerSecond)

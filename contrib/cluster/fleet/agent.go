@@ -92,6 +92,20 @@ func (a *Agent) file() string { return filepath.Join(a.dir, "agent.json") }
 // data is the agent's data directory.
 func (a *Agent) data() string { return filepath.Join(a.dir, "data") }
 
+// DataBytes returns the size of the files in the data directory.
+func (a *Agent) DataBytes() (sum int64, err error) {
+	err = filepath.Walk(a.data(), func(_ string, info os.FileInfo, err error) error {
+		if os.IsNotExist(err) {
+			return nil // a temporary file
+		}
+		if err == nil && info.Mode().IsRegular() {
+			sum += info.Size()
+		}
+		return err
+	})
+	return sum, err
+}
+
 // Wipe empties the data directory of an agent that does not run.
 func (a *Agent) Wipe() error { return os.RemoveAll(a.data()) }
 
