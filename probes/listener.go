@@ -14,12 +14,13 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/wait"
 )
 
 const (
 	// listenerPoll is the interval between socket lookups. The kernel can also report closed sockets as events, but
 	// that slows down every TCP connection on the host.
-	listenerPoll = 200 * time.Millisecond
+	listenerPoll = wait.BeatPeriod
 	// lookupRetry is the delay after a failed lookup.
 	lookupRetry = 30 * time.Second
 	// hostAddressesTTL is how long this host's addresses are cached.
@@ -40,6 +41,7 @@ type socketTable interface {
 // listenerPoller polls the listening sockets of all local targets of a Runner.
 type listenerPoller struct {
 	log       *slog.Logger
+	beat      *wait.Beat                 // may be nil
 	addresses func() ([]net.Addr, error) // lists this host's addresses
 
 	mu        sync.Mutex
@@ -83,14 +85,17 @@ func newListenerPoller(table socketTable, log *slog.Logger) *listenerPoller {
 }
 
 // pollerFor returns the poller of a network, or nil if its sockets cannot be watched.
-func pollerFor(network sockets.Network, log *slog.Logger) *listenerPoller {
+func pollerFor(network sockets.Network, beat *wait.Beat, log *slog.Logger) *listenerPoller {
 	if own, has := network.(sockets.ListenerTable); has {
 		l := newListenerPoller(networkTable{own}, log)
 		l.addresses = own.InterfaceAddrs
+		l.beat = beat
 		return l
 	}
 	if table := newSocketTable(); table != nil {
-		return newListenerPoller(table, log)
+		l := newListenerPoller(table, log)
+		l.beat = beat
+		return l
 	}
 	return nil
 }
@@ -119,7 +124,7 @@ func (l *listenerPoller) poll() {
 		l.polled, l.ids = slices.Collect(maps.Keys(l.targets)), make([]socketID, len(l.targets))
 	}
 	l.refresh(l.polled, l.ids)
-	l.timer.Reset(listenerPoll)
+	l.timer.Reset(l.beat.Until(listenerPoll))
 }
 
 // close releases the socket table. All watches must be closed first.
@@ -235,7 +240,7 @@ func (w *listenerWatch) dialing(address string) {
 		l.refresh([]netip.AddrPort{at}, make([]socketID, 1))
 	}
 	if l.timer == nil {
-		l.timer = time.AfterFunc(listenerPoll, l.poll)
+		l.timer = time.AfterFunc(l.beat.Until(listenerPoll), l.poll)
 	}
 	l.targets[at].watches[w], w.dialed[at] = true, true
 }
@@ -307,6 +312,23 @@ func (w *listenerWatch) seesClosed() bool {
 	w.poller.mu.Unlock()
 
 	return w.state() == catalog.ListenerClosed
+}
+
+// isAloneAmong reports whether the check's target is on this host, is one of at most n, and has no other check.
+func (w *listenerWatch) isAloneAmong(n int) bool {
+	if w == nil {
+		return false
+	}
+
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
+
+	for at := range w.dialed {
+		if len(w.poller.targets[at].watches) > 1 {
+			return false
+		}
+	}
+	return len(w.dialed) > 0 && len(w.poller.targets) <= n
 }
 
 // refresh looks the watched sockets up between two polls. The caller holds poller.mu.

@@ -16,6 +16,7 @@ import (
 	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
@@ -62,8 +63,8 @@ type Config struct {
 	// WatchListeners probes a check at once when the listening socket of its target on this host
 	// closes or opens. It has an effect only on Linux.
 	WatchListeners bool
-	// Batch starts regular probes together if they are due at about the same time; see [beat].
-	Batch bool
+	// Beat starts regular probes together if they are due at about the same time; see [check.onBeat]. It may be nil.
+	Beat *wait.Beat
 	// Policy restricts the addresses that probes contact. Nil allows all.
 	Policy Policy
 	// Network carries the TCP and UDP connections of probes. Nil means the host's network.
@@ -90,7 +91,6 @@ type Runner struct {
 	held       *connBudget
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
-	started    time.Time
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // counts the goroutines of checks
@@ -111,7 +111,6 @@ func New(cfg Config) *Runner {
 		saved: newSavedState(cfg.Journal),
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
-	r.started = time.Now()
 	r.restraint = newRestraint(cfg.OwnDelay)
 
 	// A fast check that hangs takes a slot all the time, and one that waits for a slot notices nothing. So only the
@@ -123,7 +122,7 @@ func New(cfg Config) *Runner {
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if cfg.WatchListeners {
-		r.listeners = pollerFor(cfg.Network, cfg.Logger)
+		r.listeners = pollerFor(cfg.Network, cfg.Beat, cfg.Logger)
 	}
 	return r
 }

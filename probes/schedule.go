@@ -169,7 +169,7 @@ func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) 
 	s.lastResult = result
 	if counted {
 		s.due = start.Add(s.pace.nextDelay(result, s.check.current().status))
-		s.due = s.check.runner.onBeat(s.due, s.pace.interval)
+		s.due = s.check.onBeat(s.due, s.pace.interval, result)
 	}
 	if succeeded(result) {
 		s.opened = time.Time{}

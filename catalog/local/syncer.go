@@ -45,6 +45,8 @@ type SyncConfig struct {
 	// Agents returns the cluster size. Each doubling beyond 128 adds one Interval between passes. Nil means a small
 	// cluster.
 	Agents func() int
+	// Beat times the search for services that have been critical for too long. It may be nil.
+	Beat *wait.Beat
 	// Logger receives one line per streak of failures. It may be nil.
 	Logger *slog.Logger
 	// Observe receives, for each check that became critical, the time from the result to its commit. It may be nil.
@@ -246,15 +248,8 @@ func scaleInterval(interval time.Duration, agents int) time.Duration {
 
 // reap calls Store.Reap periodically until ctx ends.
 func (y *Syncer) reap(ctx context.Context) {
-	tick := time.NewTicker(reapInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			y.cfg.Store.Reap(now)
-		}
+	for y.cfg.Beat.Tick(ctx, reapInterval) == nil {
+		y.cfg.Store.Reap(time.Now())
 	}
 }
 

@@ -16,6 +16,7 @@ type Config struct {
 	Voters func() Voters
 	// Ask returns the time of the server at an address.
 	Ask    func(ctx context.Context, address string) (time.Time, error)
+	Beat   *wait.Beat // may be nil
 	Logger *slog.Logger
 }
 
@@ -107,7 +108,7 @@ func (v Voters) equal(o Voters) bool { return v.Self == o.Self && slices.Equal(v
 func (c *Common) Run(ctx context.Context) {
 	var wasAgreed, wasWrong bool
 
-	for looked := time.Now(); ctx.Err() == nil; _ = wait.Sleep(ctx, lookInterval) {
+	for looked := time.Now(); ctx.Err() == nil; _ = c.cfg.Beat.Tick(ctx, lookInterval) {
 		now := time.Now()
 		jump := now.Round(0).Sub(looked.Round(0)) - now.Sub(looked)
 		jumped := jump.Abs() >= minJump

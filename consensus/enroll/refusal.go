@@ -51,6 +51,7 @@ type RefusalWatch struct {
 	Refusal *Refusal // receives the servers' reason, and nil when they serve this host again
 	// FeedRejected reports whether a server has lately rejected this client's feed. It is nil on a server.
 	FeedRejected func() bool
+	Beat         *wait.Beat // may be nil
 }
 
 // Follower is an agent that gets the catalog from servers.
@@ -70,7 +71,7 @@ const (
 // Run asks a server whenever one may refuse this host, until ctx ends or the revocation is certain.
 func (w RefusalWatch) Run(ctx context.Context) {
 	backoff, next := wait.Backoff{Min: refusalInterval, Max: 30 * time.Second}, time.Now().Add(2*refusalInterval)
-	for revoked := 0; wait.Sleep(ctx, refusalInterval) == nil; {
+	for revoked := 0; w.Beat.Tick(ctx, refusalInterval) == nil; {
 		if w.Node.IsServed() && revoked == 0 {
 			w.refuse(nil)
 		}

@@ -26,6 +26,8 @@ import (
 // Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
 // closed when all its servers have left. It stays available while the datacenter is unreachable.
 type Views struct {
+	Beat *wait.Beat // may be nil. Set it before Run
+
 	*Directory
 	forwarder *rpc.Forwarder
 	saved     []string // datacenters with a copy on disk from an earlier run; followed until the list is complete
@@ -83,7 +85,7 @@ func savedViews(dir, own string) []string {
 }
 
 const (
-	pollInterval = 250 * time.Millisecond
+	pollInterval = wait.BeatPeriod
 	// idlePollInterval applies when the agent knows that there are no remote datacenters.
 	idlePollInterval = 2 * time.Second
 	// maxViews limits how many datacenters a stray WAN member can make this agent follow.
@@ -113,7 +115,7 @@ func (vs *Views) Run(ctx context.Context) {
 		if all && ready && len(vs.all()) == 0 {
 			pause = idlePollInterval
 		}
-		_ = wait.SleepOrWake(ctx, pause, joined) // a new datacenter is NXDOMAIN until then
+		_ = wait.SleepOrWake(ctx, vs.Beat.Until(pause), joined) // a new datacenter is NXDOMAIN until then
 	}
 	for _, f := range vs.all() { // ctx has cancelled them
 		<-f.done

@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/wait"
 	"muster/metrics"
 )
 
@@ -74,6 +75,8 @@ type Config struct {
 
 	// OwnDelay tells a slow network from a starved agent. It may be nil.
 	OwnDelay *owndelay.Meter
+	// Beat is restarted together with memberlist's tickers, which cannot be moved. It may be nil.
+	Beat *wait.Beat
 }
 
 // check applies defaults and validates the config. Keys are checked later, after the keyring file is read.

@@ -181,6 +181,7 @@ func (p *Pool) Start() error {
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
+	p.cfg.Beat.Restart()
 	p.list = list
 	p.work.Go(func() { in.run(p.ctx) })
 	p.work.Go(p.messageLoop)

@@ -64,6 +64,7 @@ type Config struct {
 
 	// OwnDelay tells a stall of this agent from a silence of the servers. It may be nil.
 	OwnDelay *owndelay.Meter
+	Beat     *wait.Beat // may be nil
 }
 
 const (
@@ -191,6 +192,11 @@ func (k *Keeper) nextPass(age time.Duration, now time.Time) time.Duration {
 	next := staleInterval
 	if age < staleAfter {
 		next = staleAfter - age
+
+		// As a rule, a heartbeat comes long before. So the pass is made at the last beat before the copy would be stale.
+		if early := k.cfg.Beat.Last(now.Add(next), wait.BeatPeriod).Sub(now); early > passGap {
+			next = early
+		}
 	} else if left := staleAfter - k.waitedForFeed(age, now); left > 0 {
 		next = min(next, left)
 	}

@@ -25,6 +25,7 @@ import (
 	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/source"
 	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/agent/internal/apibackend"
@@ -110,6 +111,7 @@ type Agent struct {
 	cfgFiles  *configfiles.Status
 	logs      *logging.Logger
 	metrics   *metrics.Registry
+	beat      *wait.Beat
 	ownDelay  *owndelay.Meter
 	admission *admission.Control
 	certs     certs.Stores

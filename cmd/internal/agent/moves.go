@@ -49,6 +49,7 @@ func (a *Agent) buildAddressWatch(cfg *config.Config) {
 		Host:    a.opts.Host,
 		Load:    a.loadForRestart,
 		Agent:   address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
+		Beat:    a.beat,
 		Logger:  a.logs.With("component", "address"),
 
 		OnlyServer: a.isOnlyServer,

@@ -80,7 +80,7 @@ func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 
 // followFiles applies changes of the files until ctx ends.
 func (a *Agent) followFiles(ctx context.Context) {
-	f := &configfiles.Follower{Status: a.cfgFiles, Lock: &a.reloadMu, Apply: func(next config.Config) error {
+	f := &configfiles.Follower{Status: a.cfgFiles, Lock: &a.reloadMu, Beat: a.beat, Apply: func(next config.Config) error {
 		zones := a.zones
 		if reflect.DeepEqual(a.config().DNSConfig(), next.DNSConfig()) {
 			zones = nil // they would take the hosts file as it is, and a script may be rewriting it

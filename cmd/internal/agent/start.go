@@ -130,7 +130,7 @@ func (a *Agent) isMember() bool { return !a.copied && !a.config().Waits() }
 // watchRefusals reports why the servers refuse this host, until ctx ends. It takes a revoked host out of the cluster.
 func (a *Agent) watchRefusals(ctx context.Context) {
 	n := a.node
-	watch := enroll.RefusalWatch{Renewer: a.tags.Renewer, KeyFile: a.config().TLS.RPC.KeyFile, Node: n, Refusal: n.Refusal}
+	watch := enroll.RefusalWatch{Renewer: a.tags.Renewer, KeyFile: a.config().TLS.RPC.KeyFile, Node: n, Refusal: n.Refusal, Beat: a.beat}
 	if !a.config().Server {
 		watch.FeedRejected = a.forwarder.FeedRejected
 	}
@@ -179,7 +179,7 @@ func (a *Agent) newOverlayKeeper() *overlay.Keeper {
 	return overlay.NewKeeper(overlay.Config{
 		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Changes: a.store.Follow(), Gossip: a.node.LAN, Copy: a.node,
 		File: datadir.Path(a.config().DataDir, "removals"), Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
-		OwnDelay: a.ownDelay,
+		OwnDelay: a.ownDelay, Beat: a.beat,
 	})
 }
 

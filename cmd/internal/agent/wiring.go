@@ -12,6 +12,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
@@ -61,10 +62,12 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.opts.LogCopies.ReportTo(a.logs.Logger, a.metrics.Log)
 
+	a.beat = wait.NewBeat()
+
 	// The meter of the own delay stops last, because no running time passes without it.
 	a.ownDelay = a.opts.OwnDelay
 	if a.ownDelay == nil {
-		a.ownDelay = new(owndelay.Meter)
+		a.ownDelay = &owndelay.Meter{Beat: a.beat}
 		a.background("own delay", a.ownDelay.Run)
 	}
 	a.metrics.SetOwnDelay(a.ownDelay.Total)
@@ -140,6 +143,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		Logger:      a.logs.With("component", "sync"),
 		Observe:     a.metrics.Checks.Applied,
 		CheckOwner:  a.checkOwner,
+		Beat:        a.beat,
 		OnSyncState: a.syncState.Set,
 	})
 
@@ -155,7 +159,7 @@ func (a *Agent) build(cfg *config.Config) error {
 				Report: report,
 				State:  a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
-				Batch: true, OwnDelay: a.ownDelay,
+				Beat: a.beat, OwnDelay: a.ownDelay,
 				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 			})
 			return a.runner

@@ -11,7 +11,7 @@ import (
 
 // newClock returns the comparison of this agent's clock with those of the voters.
 func (a *Agent) newClock(voters func() clock.Voters) *clock.Common {
-	return clock.New(clock.Config{Voters: voters, Ask: a.readClock, Logger: a.logs.With("component", "clock")})
+	return clock.New(clock.Config{Voters: voters, Ask: a.readClock, Beat: a.beat, Logger: a.logs.With("component", "clock")})
 }
 
 // readClock returns the time of the server at an address.

@@ -74,6 +74,7 @@ func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) 
 
 	open := func(dc string) (*view.View, error) { return a.newView(cfg, dc) }
 	a.remoteViews = federation.NewViews(a.directory(), a.forwarder, datadir.Path(cfg.DataDir, viewDir), open, a.logs.Logger)
+	a.remoteViews.Beat = a.beat
 	return a.buildHost(cfg, port)
 }
 
@@ -140,7 +141,7 @@ func (a *Agent) newView(cfg *config.Config, dc string) (*view.View, error) {
 		Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
 			return a.forwarder.Feed(ctx, dc, since, copied)
 		},
-		Logger: a.logs.With("component", "view", "datacenter", dc), Metrics: a.metrics.View,
+		Beat: a.beat, Logger: a.logs.With("component", "view", "datacenter", dc), Metrics: a.metrics.View,
 	})
 }
 
@@ -168,6 +169,7 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 		Network:       a.opts.Network,
 		Resolve:       a.opts.Resolve,
 		OwnDelay:      a.ownDelay,
+		Beat:          a.beat,
 		HasLeader:     self.HasLeader,
 		NoCoordinates: cfg.Gossip.DisableCoordinates,
 		Logger:        a.logs.With("component", "gossip"), Metrics: a.metrics.Gossip.LAN,
@@ -179,6 +181,7 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 	pool := cfg.Gossip.LAN
 	if wan {
 		pool = cfg.Gossip.WAN
+		c.Beat = nil      // it follows the LAN pool
 		c.HasLeader = nil // the name may gain other datacenters at any time
 		c.Bind, _ = cfg.SerfWANListen()
 		if cfg.AdvertiseAddrWAN.IsValid() {

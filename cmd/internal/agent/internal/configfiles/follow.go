@@ -13,7 +13,9 @@ import (
 )
 
 const (
-	// lookInterval is the time between two looks at the files. Polling also sees a link that changes its target.
+	// The files are polled, which also sees a link that changes its target. Looks are idleInterval apart, and lookInterval
+	// while a file settles, so that two of them make the quietTime.
+	idleInterval = wait.BeatPeriod
 	lookInterval = 250 * time.Millisecond
 	// quietTime is how long a file must stay the same before it adds or changes anything.
 	quietTime = 500 * time.Millisecond
@@ -27,6 +29,7 @@ type Follower struct {
 	Lock   sync.Locker // keeps other reloads out
 	// Apply makes a configuration the running one, all or nothing.
 	Apply func(config.Config) error
+	Beat  *wait.Beat // may be nil
 
 	files, certs          changes
 	tried                 *config.Files // at the last attempt
@@ -63,9 +66,17 @@ func (f *Follower) Run(ctx context.Context) {
 	f.tried = cfg.Origin.Files
 	f.files = changes{cfg.Origin.Files, map[string]time.Time{}}
 	f.certs = changes{config.ReadFiles(certificateFiles(cfg)), map[string]time.Time{}}
-	for wait.Sleep(ctx, lookInterval) == nil {
+	for wait.Sleep(ctx, f.pause()) == nil {
 		f.look(time.Now())
 	}
+}
+
+// pause returns the time until the next look.
+func (f *Follower) pause() time.Duration {
+	if len(f.files.at) > 0 || len(f.certs.at) > 0 {
+		return lookInterval
+	}
+	return f.Beat.Until(idleInterval)
 }
 
 func certificateFiles(cfg *config.Config) (paths []string) {
