@@ -28,6 +28,8 @@ type Config struct {
 	Secure bool
 	// Via, if set, serves the requests in this process instead of Addr. Responses are then not streamed.
 	Via http.Handler
+	// Dial, if set, opens the TCP connections in place of [net.Dialer.DialContext].
+	Dial func(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error)
 	// TLS sets the trusted roots and the client certificate for https. Nil means the system's roots and no certificate.
 	TLS *tls.Config
 	// Token is sent as X-Consul-Token. Empty: none is sent.
@@ -84,6 +86,11 @@ func New(cfg Config) (*Client, error) {
 		ResponseHeaderTimeout: cfg.Timeout,
 		MaxConnsPerHost:       cfg.MaxConns,
 		MaxIdleConnsPerHost:   cfg.MaxConns,
+	}
+	if cfg.Dial != nil {
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return cfg.Dial(ctx, dialer, network, address)
+		}
 	}
 	addr := base.Scheme + "://" + base.Host
 	if socket != "" {

@@ -205,7 +205,10 @@ func (c *cluster) maintenance(s plan.Step) bool {
 	case s.Time > 0:
 		path, m.Until = fmt.Sprint(path, "&expires=", time.Duration(s.Time)), time.Now().Add(time.Duration(s.Time))
 	}
-	if c.accepted(h, h.call("PUT", path, ""), false) == model.Done {
+
+	// A deployment first tries with -min-others. If that refuses, the operator drains anyway.
+	drained := m.drain && s.Instance != "" && c.drainBesideAnother(h, h.instances()[s.Instance])
+	if drained || c.accepted(h, h.call("PUT", path, ""), false) == model.Done {
 		if s.Off && h.saved.maintenance[s.Instance].drain {
 			c.world.DrainEnded(h.Label, s.Instance)
 		}

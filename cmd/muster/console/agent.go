@@ -74,6 +74,7 @@ func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
 func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	cfg.Addr = addr
+	cfg.Dial = con.Network.Dial
 	cfg.Warn = con.warnUnlessKnown
 	con.warnOfTenancy()
 

@@ -46,7 +46,7 @@ type Console struct {
 	Name   string // the name that the program was called by
 	// HostRoot is that of the Program, or a directory that does not exist.
 	HostRoot string
-	// Network carries the requests of a host that enrolls.
+	// Network carries the requests to an agent, and those of a host that enrolls.
 	Network sockets.Network
 	client  *client.Client // the last client that Agent returned, or nil
 	own     *ownToken      // of that client; nil if the user has named a token

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,9 +23,13 @@ func (s *commandSet) drainCommand() *cli.Command {
 		Usage: "take the agent's node, or an instance on it, out of DNS before it stops",
 		Description: "Starts maintenance, waits until clients no longer have older answers cached, and then makes\n" +
 			"the agent leave the cluster and stop. With -service it only returns, so that the caller can stop\n" +
-			"the service. Restarting the agent, or maint -disable, ends maintenance. Without flags it asks\n" +
-			"for confirmation on a terminal.",
+			"the service. Restarting the agent, or maint -disable, ends maintenance. It warns if a service loses\n" +
+			"its last instance. Without -service, -stay, -reason or -wait, it asks for confirmation on a terminal.",
 		Flags: console.AgentFlags(
+			&cli.IntFlag{
+				Name: "min-others", DefaultText: "none",
+				Usage: "drain nothing unless each service keeps `N` other healthy instances, or is out of DNS here already",
+			},
 			&cli.StringFlag{Name: "reason", Usage: "`TEXT` that says why", Value: "draining"},
 			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node; the agent does not leave"},
 			console.SwitchFlag("stay", "keep the agent in the cluster"),
@@ -41,6 +46,9 @@ func (s *commandSet) drain(c *cli.Context) error {
 	}
 	if c.Duration("wait") < 0 {
 		return console.Usagef(c, "-wait is negative")
+	}
+	if n := c.Int("min-others"); n < 0 {
+		return console.Usagef(c, "-min-others %d is negative: write how many other instances must be healthy", n)
 	}
 	agent, err := s.Agent(c)
 	if err != nil {
@@ -66,7 +74,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 		_, was := before[catalog.NodeMaintenance]
 		undo = !was
 	}
-	delay, err := agent.Drain(c.Context, service, c.String("reason"))
+	delay, err := s.startDrain(c, agent)
 	if err != nil {
 		return err
 	}
@@ -105,6 +113,26 @@ func (s *commandSet) drain(c *cli.Context) error {
 	}
 	fmt.Fprintln(s.Stdout, "Graceful leave complete")
 	return nil
+}
+
+// startDrain starts maintenance if -min-others allows it. It returns how long older answers may be cached.
+func (s *commandSet) startDrain(c *cli.Context, agent *client.Client) (time.Duration, error) {
+	id := c.String("service")
+
+	var warnings []string
+	if wanted := c.Int("min-others"); wanted == 0 {
+		warnings = lastInstanceWarnings(c.Context, agent, id)
+	} else if err := requireOthers(c.Context, agent, id, wanted); err != nil {
+		return 0, fmt.Errorf("nothing is drained: %w", err)
+	}
+
+	delay, err := agent.Drain(c.Context, id, c.String("reason"))
+	if err != nil {
+		return 0, err
+	}
+
+	s.warnAll(warnings)
+	return delay, nil
 }
 
 // drainHasEnded reports whether an instance is registered, and is out of maintenance or only waits for its probes. An

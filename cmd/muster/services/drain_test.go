@@ -1,11 +1,30 @@
 package services
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"muster/catalog"
 	"muster/cmd/muster/console/consoletest"
 )
+
+// withoutDNS adds the lookup for the warning about a last instance to an example. The agent denies it, or has no services.
+func withoutDNS(e consoletest.Example) consoletest.Example {
+	start := regexp.MustCompile(`(?m)^PUT /v1/agent/(drain|.*enable=true).*`).FindString(e.Requests)
+	if start == "" {
+		return e
+	}
+
+	lookup, response := "GET /v1/agent/services", "200 {}"
+	if _, after, found := strings.Cut(e.Args, "-service "); found {
+		lookup, response = "GET /v1/agent/service/"+strings.Fields(after)[0], "403 Permission denied"
+	}
+
+	e.Responses[lookup] = response
+	e.Requests = strings.Replace(e.Requests, start, lookup+"\n"+start, 1)
+	return e
+}
 
 func TestDrain(t *testing.T) {
 	const node, web = "PUT /v1/agent/drain?reason=draining", "PUT /v1/agent/drain?reason=update&service=web"
@@ -32,9 +51,10 @@ func TestDrain(t *testing.T) {
 		{Args: "drain -service web -reason update", Responses: map[string]string{web: `404 this agent has no service with id "web"`}, Requests: web, Code: 1, Stderr: "no service"},
 		{Args: "drain -stay", Responses: map[string]string{node: `200 {"Wait":"soon"}`}, Requests: node, Code: 1, Stderr: "a wait of"},
 		{Args: "drain -wait=-1s", Code: 2, Stderr: "-wait is negative"},
+		{Args: "drain -min-others -1", Code: 2, Stderr: "-min-others -1 is negative"},
 		{Args: "drain web", Code: 2, Stderr: "unexpected argument"},
 	} {
-		e.Check(t, program)
+		withoutDNS(e).Check(t, program)
 	}
 }
 
@@ -89,6 +109,6 @@ func TestADrainThatEndsEarly(t *testing.T) {
 			Stdout:    success, Stderr: "cannot confirm",
 		},
 	} {
-		t.Run(name, func(t *testing.T) { e.Check(t, program) })
+		t.Run(name, func(t *testing.T) { withoutDNS(e).Check(t, program) })
 	}
 }

@@ -77,9 +77,16 @@ func (s *commandSet) maint(c *cli.Context) error {
 	case !enable && !disable:
 		return s.maintList(c, agent)
 	}
+
+	var warnings []string
+	if enable {
+		warnings = lastInstanceWarnings(c.Context, agent, service)
+	}
 	if err := agent.SetMaintenance(c.Context, service, enable, c.String("reason"), c.Duration("for")); err != nil {
 		return err
 	}
+	s.warnAll(warnings)
+
 	what, now := "Node maintenance", "disabled"
 	if service != "" {
 		what = fmt.Sprintf("Maintenance of service %q", service)

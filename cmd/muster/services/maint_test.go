@@ -35,6 +35,6 @@ Service:
 		{Args: "maint -enable -service none", Responses: map[string]string{"PUT /v1/agent/service/maintenance/none?enable=true": "404 no service with id \"none\""},
 			Requests: "PUT /v1/agent/service/maintenance/none?enable=true", Code: 1, Stderr: `no service with id "none"`},
 	} {
-		e.Check(t, program)
+		withoutDNS(e).Check(t, program)
 	}
 }

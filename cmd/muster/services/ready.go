@@ -158,8 +158,7 @@ func whyNotInDNS(own *api.AgentService, e *api.Explanation) string {
 	name := &e.Names[0]
 
 	i := slices.IndexFunc(name.Considered, func(c api.ExplainedInstance) bool {
-		inDatacenter := c.Datacenter == "" || c.Datacenter == e.Agent.Datacenter
-		return inDatacenter && c.ID == own.ID && catalog.EqualFold(c.Node, e.Agent.Node)
+		return isOfOwnDatacenter(&c, e) && c.ID == own.ID && catalog.EqualFold(c.Node, e.Agent.Node)
 	})
 	switch {
 	case i >= 0 && whyOutdated(own, &name.Considered[i]) == "":
@@ -170,6 +169,10 @@ func whyNotInDNS(own *api.AgentService, e *api.Explanation) string {
 		return whyOutdated(own, &name.Considered[i])
 	}
 	return fmt.Sprintf("the agent has it, but DNS does not (%s). `muster doctor` says more", answerSummary(e))
+}
+
+func isOfOwnDatacenter(c *api.ExplainedInstance, e *api.Explanation) bool {
+	return c.Datacenter == "" || c.Datacenter == e.Agent.Datacenter
 }
 
 // whyOutdated returns "" unless DNS has a former version of the instance. The agent itself takes a former address out.
@@ -195,8 +198,7 @@ func whyOutdated(own *api.AgentService, c *api.ExplainedInstance) string {
 // One answer does not tell. A guard keeps a critical instance in it, and a rollout must stop there. A limit, a priority
 // or a zone leaves a healthy instance out of it, and a rollout must go on.
 func whyUnfit(c *api.ExplainedInstance) string {
-	eligible := c.In || slices.Contains([]string{"not-drawn", "stand-by", "not-local"}, c.Verdict)
-	if eligible && c.Status != "critical" {
+	if isEligible(c) && c.Status != "critical" {
 		return ""
 	}
 
@@ -207,6 +209,11 @@ func whyUnfit(c *api.ExplainedInstance) string {
 		}
 	}
 	return cmp.Or(strings.Join(failures, "; "), c.Why, c.Status)
+}
+
+// isEligible reports whether an instance is in the answer, or only a limit, a priority or a zone leaves it out.
+func isEligible(c *api.ExplainedInstance) bool {
+	return c.In || slices.Contains([]string{"not-drawn", "stand-by", "not-local"}, c.Verdict)
 }
 
 // failureText describes a check in one line.

@@ -1,0 +1,117 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+)
+
+// Of two instances, one may be down unnoticed. A deployment that drains the other then empties the name. By default that
+// is only a warning, because a lone instance must be deployed too, and a unit's ExecStop must not fail.
+
+// lastInstanceTimeout limits the lookup for the warning. An agent answers within milliseconds, from its memory.
+const lastInstanceTimeout = time.Second
+
+// withLastInstanceTimeout starts that time when the connection is open. On a busy host, opening it can take longer,
+// because the command checks who listens. The change needs the same connection, so that is no delay.
+func withLastInstanceTimeout(parent context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	expire := func() { cancel(fmt.Errorf("no answer within %v", lastInstanceTimeout)) }
+	start := sync.OnceFunc(func() { time.AfterFunc(lastInstanceTimeout, expire) })
+
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start() }}
+	return httptrace.WithClientTrace(ctx, trace), func() { cancel(nil) }
+}
+
+// lastInstanceWarnings says which services lose their last instance if one of the agent goes into maintenance, or its
+// node for an empty ID. It must run before that: afterwards, the instance looks like one that was out already.
+func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) (warnings []string) {
+	ctx, cancel := withLastInstanceTimeout(ctx)
+	defer cancel()
+
+	remainders, doubt := remaindersOf(ctx, agent, id)
+	for _, r := range remainders {
+		if r.inDNS && r.healthy+r.reserve == 0 {
+			warnings = append(warnings, fmt.Sprintf("this takes the last instance of %q out of DNS: no other is healthy", r.service))
+		}
+		if isUnusual(r.doubt) {
+			doubt = r.doubt
+		}
+	}
+
+	if isUnusual(doubt) {
+		warnings = append(warnings, fmt.Sprintf("cannot tell whether this takes a service's last instance out of DNS: %v", doubt))
+	}
+	return warnings
+}
+
+// isUnusual reports whether a doubt is worth a warning. A deployment's token may read nothing but its service, and an
+// agent's DNS may be off. Neither must cause a warning each time. A stale catalog is still what this host's DNS answers from.
+func isUnusual(doubt error) bool {
+	switch {
+	case doubt == nil, isDenied(doubt), client.IsNotFound(doubt):
+		return false
+	case errors.Is(doubt, errNotServed), errors.Is(doubt, errStale):
+		return false
+	}
+	return true
+}
+
+func (s *commandSet) warnAll(warnings []string) {
+	for _, text := range warnings {
+		s.Warnf("%s", text)
+	}
+}
+
+// requireOthers returns an error unless the service of an instance has enough other healthy instances. With an empty ID,
+// each service of the agent needs them on other nodes.
+func requireOthers(ctx context.Context, agent *client.Client, id string, wanted int) error {
+	remainders, err := remaindersOf(ctx, agent, id)
+	if err != nil {
+		return fmt.Errorf("cannot count the other instances: %w", err)
+	}
+	if id == "" && agent.ResultsHidden() {
+		return errors.New("cannot count the other instances: ACLs hide services of this node from the token")
+	}
+
+	for _, r := range remainders {
+		switch {
+		case r.isOut:
+		case r.doubt != nil && !r.inDNS && allFail(ctx, agent, r.leaving):
+		case r.doubt != nil:
+			return fmt.Errorf("cannot count the other instances of %q: %w", r.service, r.doubt)
+		case r.healthy < wanted:
+			return fmt.Errorf("%q has %s, and -min-others asks for %d. `muster why %s` shows them",
+				r.service, terminal.Count(r.healthy, "other healthy instance"), wanted, r.service)
+		}
+	}
+	return nil
+}
+
+// allFail reports whether the agent's own checks show that instances are critical or in maintenance. So a broken version
+// can be replaced even while DNS cannot be asked.
+func allFail(ctx context.Context, agent *client.Client, ids []string) bool {
+	checks, err := agent.AgentStandings(ctx, "")
+	if err != nil {
+		return false // the caller reports its first doubt
+	}
+
+	for _, id := range ids {
+		failsIt := func(k api.CheckStanding) bool {
+			return k.Status == string(catalog.Critical) && (k.ServiceID == "" || judges(k, id))
+		}
+		if !slices.ContainsFunc(checks, failsIt) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,119 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/health"
+)
+
+// remainder is what a service has left once some instances of the agent are in maintenance. It comes from the agent's own
+// DNS, so it needs no server.
+type remainder struct {
+	service string
+	leaving []string // the IDs of those instances
+
+	inDNS bool // one of them is in DNS, perhaps only as a stand-by or by a guard
+	isOut bool // all of them are known to be out of DNS
+
+	healthy int // other instances, as `ready` judges
+	reserve int // other instances that DNS leaves out only while it has better ones
+
+	doubt error // why these facts are missing or may be outdated, or nil
+}
+
+var (
+	// errNotServed marks a service for which the agent's DNS never answers.
+	errNotServed = errors.New("the agent's DNS does not serve it")
+	errStale     = errors.New("the agent's catalog is stale, because no server updates it")
+)
+
+// remaindersOf returns the remainder of the service of an instance. With an empty ID it returns one for each service of
+// the agent.
+func remaindersOf(ctx context.Context, agent *client.Client, id string) ([]*remainder, error) {
+	instances, err := instancesOf(ctx, agent, id)
+	if err != nil {
+		return nil, err
+	}
+
+	byName := map[string]*remainder{}
+	for _, id := range slices.Sorted(maps.Keys(instances)) {
+		service := instances[id].Service
+		key := catalog.Fold(service)
+		if byName[key] == nil {
+			byName[key] = &remainder{service: service}
+		}
+		byName[key].leaving = append(byName[key].leaving, id)
+	}
+
+	var all []*remainder
+	for _, key := range slices.Sorted(maps.Keys(byName)) {
+		r := byName[key]
+		r.doubt = r.ask(ctx, agent)
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// instancesOf returns one instance of the agent by its ID, or all for an empty ID.
+func instancesOf(ctx context.Context, agent *client.Client, id string) (map[string]api.AgentService, error) {
+	if id == "" {
+		return agent.AgentServices(ctx, client.Query{})
+	}
+
+	own, err := agent.AgentService(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]api.AgentService{id: *own}, nil
+}
+
+// ask fills in the facts, and returns the doubt.
+func (r *remainder) ask(ctx context.Context, agent *client.Client) error {
+	if catalog.ValidServiceName(r.service) != nil {
+		return fmt.Errorf("%w, because its name is not valid there", errNotServed)
+	}
+
+	e, err := agent.Explain(ctx, r.service, "SRV", true) // SRV covers both IP families, and host names
+	switch {
+	case err != nil:
+		return err
+	case e.Rcode == "REFUSED":
+		return fmt.Errorf("%w: %s", errNotServed, answerSummary(e))
+	case e.Rcode == "SERVFAIL", len(e.Names) == 0:
+		return errors.New("DNS answers " + answerSummary(e))
+	}
+
+	r.count(e)
+	if e.Stale {
+		return errStale
+	}
+	return nil
+}
+
+func (r *remainder) count(e *api.Explanation) {
+	listed := 0
+	for _, c := range e.Names[0].Considered {
+		verdict := health.Verdict(c.Verdict)
+
+		switch {
+		case !isOfOwnDatacenter(&c, e):
+		case catalog.EqualFold(c.Node, e.Agent.Node) && slices.Contains(r.leaving, c.ID):
+			listed++
+			r.inDNS = r.inDNS || isEligible(&c)
+		case whyUnfit(&c) == "":
+			r.healthy++
+		case verdict == health.Overdue, verdict == health.NotReporting:
+			r.reserve++
+		}
+	}
+
+	// An instance that a stale catalog lacks may be in the DNS of other agents.
+	r.isOut = !r.inDNS && (listed == len(r.leaving) || !e.Stale)
+}
