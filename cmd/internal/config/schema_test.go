@@ -309,7 +309,9 @@ func TestSchemaChoices(t *testing.T) {
 				t.Errorf("%s: %q is refused: %v", key, value, problems)
 			}
 		}
-		if _, problems := built(wrap("nonsense")); len(problems) == 0 {
+
+		onlyWarns := key == "check.status" // see TestUnknownFirstStatusIsCritical. An editor still marks the value
+		if _, problems := built(wrap("nonsense")); len(problems) == 0 && !onlyWarns {
 			t.Errorf("%s takes any text", key)
 		}
 	}

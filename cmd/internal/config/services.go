@@ -133,7 +133,7 @@ func gather[T any](one string, single *T, many string, list []T) []located[T] {
 }
 
 func (b *builder) service(s *source, p located[catalog.ServiceDefinition], services, checks claims) {
-	def := p.def
+	def := b.withKnownStatuses(s, p.at, p.def)
 	b.cfg.Services = append(b.cfg.Services, def)
 	decoded := !s.invalid(p.at)
 	b.definition(s, p.at, decoded, def.Validate())
@@ -195,7 +195,7 @@ func clashesWithin(def *catalog.ServiceDefinition, i int) bool {
 }
 
 func (b *builder) check(s *source, p located[catalog.CheckDefinition], checks claims) {
-	def := p.def
+	def := *b.withKnownStatus(s, p.at, &p.def)
 	b.cfg.Checks = append(b.cfg.Checks, def)
 	decoded := !s.invalid(p.at)
 	b.definition(s, p.at, decoded, def.Validate(false))
