@@ -81,7 +81,7 @@ type Config struct {
 
 // check applies defaults and validates the config. Keys are checked later, after the keyring file is read.
 func (c *Config) check() error {
-	if err := checkName("name", c.Name); err != nil {
+	if err := ValidName(c.Name); err != nil {
 		return err
 	}
 	if err := checkName("datacenter", c.Datacenter); err != nil {
@@ -164,6 +164,9 @@ func isPrivate(a netip.Addr) bool {
 
 // maxName is the length limit of names and IDs, in bytes.
 const maxName = 128
+
+// ValidName returns why no member can have a node name, or nil.
+func ValidName(name string) error { return checkName("name", name) }
 
 func checkName(what, s string) error { return checkText(what, s, maxName) }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/consensus/gossip"
 )
 
 // Limits of node meta, the same as Consul's.
@@ -23,6 +24,8 @@ func (b *builder) node() {
 	if b.given("node_name") {
 		if err := catalog.ValidName(c.NodeName); err != nil {
 			b.problem("node_name", "%v", err)
+		} else if err := gossip.ValidName(c.NodeName); err != nil {
+			b.problem("node_name", "%v; write a short one of letters, digits, '-' and '_'", err)
 		} else if err := catalog.ValidNodeName(c.NodeName); err != nil {
 			b.warn(b.problemAt("node_name", "%v; the node can be found only over HTTP", err).Error())
 		}
