@@ -139,6 +139,45 @@ func TestRegistrationWarnsOfItsCheck(t *testing.T) {
 	}
 }
 
+func TestRegistrationWithoutACheckNamesItsUnknownObjects(t *testing.T) {
+	const (
+		agent    = "/v1/agent/service/register"
+		external = "/v1/catalog/register"
+		node     = `"Node": "far", "Address": "10.0.0.9", `
+	)
+	f, a := newAgentFixture(t)
+	a.instances, a.checks = twoInstances()
+
+	for _, c := range []struct{ name, path, body, keys string }{
+		{"a typo", agent, `{"Name": "shop", "Chek": {"HTTP": "/health"}}`, "Chek"},
+		{"the same again", agent, `{"Name": "blog", "Chek": {"HTTP": "/health"}}`, "Chek"},
+		{"several keys", agent, `{"Name": "shop", "Cheks": [{"TTL": "1s"}], "Extra": {"a": 1}, "Owner": "me"}`, "Cheks, Extra"},
+		{"a line break in the key", agent, `{"Name": "shop", "a\nb": {"TTL": "1s"}}`, `"a\nb"`},
+		{"keys without objects", agent, `{"Name": "shop", "Owner": "me", "Aliases": ["a"], "Extra": {}}`, ""},
+		{"keys of the mesh", agent, `{"Name": "shop", "Connect": {"Native": true}}`, ""},
+		{"the instance keeps a check", agent, `{"ID": "web-1", "Name": "web", "Chek": {"TTL": "1s"}}`, ""},
+
+		{"a typo in the catalog", external, `{` + node + `"Service": {"Service": "db"}, "Chck": {"Name": "up"}}`, "Chck"},
+		{"only a node", external, `{` + node + `"Chck": {"Name": "up"}}`, ""},
+		{"beside a check", external, `{` + node + `"Service": {"Service": "db"}, "Check": {"Name": "up", "ServiceID": "db"}, "Extra": {"a": 1}}`, ""},
+		{"which then stays", external, `{` + node + `"Service": {"Service": "db"}, "Extra": {"a": 1}}`, ""},
+	} {
+		want := ""
+		if c.keys != "" {
+			want = "the service has no check, and these unknown keys are ignored: " + c.keys + `. A check goes into "Check"`
+		}
+
+		r := f.do("PUT", c.path, c.body)
+		if got := r.header.Get("X-Muster-Warning"); r.status != 200 || got != want {
+			t.Errorf("%s: %d with the warning %q, want 200 with %q", c.name, r.status, got, want)
+		}
+	}
+
+	if n := strings.Count(f.log.String(), "keys=Chek "); n != 1 {
+		t.Errorf("one typo is logged %d times, want once:\n%s", n, f.log)
+	}
+}
+
 func TestCatalogRefusesACheckOfUnknownKeys(t *testing.T) {
 	f, _ := newAgentFixture(t)
 

@@ -150,7 +150,7 @@ func (d *decoder) unknown(m *hujson.ObjectMember, at path, near string) {
 }
 
 func foreignKey(m *hujson.ObjectMember, at path) ForeignKey {
-	key := ForeignKey{Path: at.pattern, Text: at.text, Empty: isEmpty(&m.Value)}
+	key := ForeignKey{Path: at.pattern, Text: at.text, Empty: isEmpty(&m.Value), HoldsObject: holdsObject(m.Value)}
 	switch m.Value.Value.Kind() {
 	case '"':
 		key.Value = text(m.Value.Value)
@@ -158,6 +158,13 @@ func foreignKey(m *hujson.ObjectMember, at path) ForeignKey {
 		key.Nested = true
 	}
 	return key
+}
+
+func holdsObject(v hujson.Value) bool {
+	if list, is := v.Value.(*hujson.Array); is {
+		return slices.ContainsFunc(list.Elements, holdsObject)
+	}
+	return v.Value.Kind() == '{'
 }
 
 // isEmpty reports whether a value is empty or false throughout.

@@ -56,6 +56,8 @@ type ForeignKey struct {
 	Empty bool
 	// Nested says that the value is an object or a list.
 	Nested bool
+	// HoldsObject says that the value is an object, or a list with one.
+	HoldsObject bool
 }
 
 // Former names the successor of a former key. The value counts as the successor's. An empty value is ignored.

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/internal/registration"
 	"muster/catalog/httpapi/ui/manual"
 	"muster/catalog/state"
 	"muster/catalog/stats"
@@ -52,11 +53,14 @@ type handlers struct {
 	intervals   *intervals
 	manual      http.Handler
 	meshWarning sync.Once
+	unchecked   *registration.UncheckedWarner
 }
 
 // Routes returns the routes of the agent.
 func Routes(d Deps) []endpoint.Route {
 	h := &handlers{Deps: d, intervals: newIntervals(d.Series, time.Now()), manual: manual.Handler(docs.Files)}
+	h.unchecked = registration.NewUncheckedWarner(d.Log)
+
 	return slices.Concat(h.agentRoutes(), h.processRoutes(), h.debugRoutes())
 }
 

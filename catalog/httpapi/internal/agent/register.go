@@ -24,7 +24,8 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	def, err := h.decodeService(r)
+	var unknown registration.UnknownObjects
+	def, err := h.decodeService(r, &unknown)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -47,11 +48,16 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	if mistyped {
 		registration.WarnMistyped(h.Log, id, def.Address)
 	}
+
+	// An instance keeps the checks of earlier registrations, so the body alone does not tell.
+	if len(unknown) > 0 && !registration.HasCheck(h.Registrations.Checks(), id) {
+		return endpoint.Response{Header: h.unchecked.Warn(id, unknown)}, nil
+	}
 	return endpoint.Response{Header: h.announce(warning)}, nil
 }
 
-// decodeService returns the definition in the body of a request.
-func (h *handlers) decodeService(r *endpoint.Request) (catalog.ServiceDefinition, error) {
+// decodeService returns the definition in the body of a request, and notes its unknown keys.
+func (h *handlers) decodeService(r *endpoint.Request, unknown *registration.UnknownObjects) (catalog.ServiceDefinition, error) {
 	var body struct {
 		catalog.ServiceDefinition
 		registration.MeshFields
@@ -64,7 +70,12 @@ func (h *handlers) decodeService(r *endpoint.Request) (catalog.ServiceDefinition
 		if meantAsCheck == "" && meansCheck(key) {
 			meantAsCheck = key.Text
 		}
-		return unsupported.checkKey(key)
+
+		refusal, known = unsupported.checkKey(key)
+		if !known {
+			unknown.Note(key)
+		}
+		return refusal, known
 	}
 	if err := r.DecodeWith(&body, checkKey); err != nil {
 		return catalog.ServiceDefinition{}, err

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/internal/registration"
 )
 
 // Deps is what the handlers need.
@@ -29,11 +30,12 @@ type Deps struct {
 type handlers struct {
 	Deps
 	queryQuota sync.Mutex // held from the quota check of a prepared query until its commit
+	unchecked  *registration.UncheckedWarner
 }
 
 // Routes returns the routes of the catalog.
 func Routes(d Deps) []endpoint.Route {
-	h := &handlers{Deps: d}
+	h := &handlers{Deps: d, unchecked: registration.NewUncheckedWarner(d.Log)}
 	return slices.Concat(h.catalogRoutes(), h.healthRoutes(), h.meshRoutes(), h.coordinateRoutes(), h.eventRoutes(), h.preparedRoutes(), h.holdRoutes(), []endpoint.Route{
 		endpoint.NewRoute("/v1/txn", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.txn)),
 		endpoint.NewRoute("/v1/events/stream", endpoint.Local, endpoint.Get(endpoint.PerObject, h.eventStream)),

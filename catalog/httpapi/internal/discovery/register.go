@@ -75,7 +75,8 @@ type checkBody struct {
 // register writes a node, and optionally an instance and checks, directly into the catalog.
 func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	var body registerBody
-	if err := body.decode(r); err != nil {
+	var unknown registration.UnknownObjects
+	if err := body.decode(r, &unknown); err != nil {
 		return endpoint.Response{}, err
 	}
 	if res, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
@@ -104,17 +105,32 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	if err == nil && mistyped {
 		registration.WarnMistyped(h.Log, i.ID, i.Address)
 	}
+	if err == nil && len(unknown) > 0 && leavesUnchecked(cmd, r.UnfilteredSnapshot()) {
+		res.Header = h.unchecked.Warn(serviceID, unknown)
+	}
 	return res, err
+}
+
+// leavesUnchecked reports whether a command registers an instance that has no check and gets none. A check of the node
+// in the same command counts, because that is how an external service is often checked.
+func leavesUnchecked(cmd *command.Register, snap *state.Snapshot) bool {
+	if cmd.Instance == nil || len(cmd.Checks) > 0 {
+		return false
+	}
+
+	id := cmd.Instance.ID
+	return !registration.HasCheck(snap.ChecksOfInstance(cmd.Node.Name, id), id)
 }
 
 // decode reads the body of a request. It refuses an only check that has nothing but unknown keys, because that would
 // count as none, and the instance would be in DNS for good.
-func (b *registerBody) decode(r *endpoint.Request) error {
+func (b *registerBody) decode(r *endpoint.Request, objects *registration.UnknownObjects) error {
 	unknown := ""
 	err := r.DecodeWith(b, func(key decode.ForeignKey) (refusal string, known bool) {
 		if unknown == "" && strings.HasPrefix(key.Path, "check.") && !key.Empty {
 			unknown = key.Text
 		}
+		objects.Note(key)
 		return endpoint.RejectScopeKeys(key)
 	})
 	if err != nil {
