@@ -146,12 +146,14 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 	defer resp.Body.Close()
 	// Canceling the request does not close the body of a "101 Switching Protocols" response.
 	defer context.AfterFunc(request, func() { resp.Body.Close() })()
+
+	answered := what + ": " + resp.Status + otherHostNote(req.URL, resp.Request.URL)
 	body, err := wanted.read(resp.Body, abort)
 	if err != nil {
-		return errorResult(ctx, what+": "+resp.Status+", then the body broke off", err)
+		return errorResult(ctx, answered+", then the body broke off", err)
 	}
 	status, reason := wanted.evaluate(resp, body, def.HTTP2)
-	output := what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)
+	output := answered + reason + " Output: " + bodyOrRedirect(resp, body)
 	return Result{Status: status, Output: output, RateLimited: resp.StatusCode == http.StatusTooManyRequests}
 }
 

@@ -148,3 +148,13 @@ func checkRedirect(r *http.Request, before []*http.Request) error {
 	}
 	return nil
 }
+
+// otherHostNote names the host that has answered, if a redirect has led away from the one that was asked. An instance that
+// redirects to its public site otherwise seems to pass by itself. The note has only the host and port, because the rest
+// of a URL may hold secrets.
+func otherHostNote(asked, answered *url.URL) string {
+	if strings.EqualFold(asked.Host, answered.Host) {
+		return ""
+	}
+	return " (redirected to " + answered.Host + ")"
+}

@@ -51,6 +51,21 @@ func TestHTTPRedirects(t *testing.T) {
 	}
 }
 
+func TestOutputNamesAnotherHostThatAnswers(t *testing.T) {
+	public := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "welcome") })
+	host := strings.TrimPrefix(public.URL, "http://")
+	instance := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "http://user:secret@"+host+"/secret?key=secret", http.StatusFound)
+	})
+
+	res := runProbe(t, openHTTP, catalog.CheckDefinition{HTTP: instance.URL + "/health"}, longTimeout)
+
+	want := "HTTP GET " + instance.URL + "/health: 200 OK (redirected to " + host + ") Output: welcome"
+	if res.Status != catalog.Passing || res.Output != want {
+		t.Errorf("got %s %q, want passing %q", res.Status, res.Output, want)
+	}
+}
+
 // A remote target cannot redirect a probe to this machine. The server is on loopback, and the test fakes a remote peer
 // address.
 func TestRemoteTargetCannotRedirectToLoopback(t *testing.T) {
