@@ -141,6 +141,8 @@ func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o c
 		if out.Rcode == "" || r.Rcode != "NOERROR" {
 			out.Rcode = r.Rcode
 		}
+		out.TTL = max(out.TTL, firstTTL(r.Answer))
+
 		for _, record := range r.Answer { // NAME TTL CLASS TYPE DATA
 			f := strings.Fields(record)
 			if len(f) == 5 && f[3] == "CNAME" {
@@ -154,6 +156,16 @@ func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o c
 		}
 	}
 	return out, nil
+}
+
+// firstTTL returns the TTL of the first record, or 0 without one. Later records may belong to the target of an alias,
+// whose TTL muster does not set.
+func firstTTL(records []string) (ttl int) {
+	if len(records) > 0 {
+		var name string
+		_, _ = fmt.Sscan(records[0], &name, &ttl) // the client formats every record with both
+	}
+	return ttl
 }
 
 // printReport prints a report as text, one hop per line.

@@ -47,6 +47,7 @@ pick_port() { # VARIABLE: sets it to a free port
 . "$repo/contrib/test/downstreams/checks.sh"
 . "$repo/contrib/test/downstreams/resolvers.sh"
 . "$repo/contrib/test/downstreams/setup.sh"
+. "$repo/contrib/test/downstreams/ttl.sh"
 
 who=use/resolver.md
 for file in unbound/consul.conf bind/consul.conf bind/options.conf dnsmasq/consul.conf systemd-resolved/consul.conf; do
@@ -100,6 +101,7 @@ set_ttl 60
 each negatives ', TTL 60'
 each aliases ', TTL 60'
 set_ttl 0
+test_cache_settings
 test_resolver_setup
 who=unbound
 expect 'never disables 0x20 case randomization' '' grep -i -m1 capsforid "$tmp/unbound.log"

@@ -13,6 +13,7 @@ type Reply struct {
 	Rcode string // "NOERROR", "NXDOMAIN", ...
 	Addrs []netip.Addr
 	Alias string // the target of the last CNAME, if any
+	TTL   int    // of the name's own records, in seconds
 }
 
 // isBareAlias reports whether the reply has an alias, but not the alias's address.
@@ -40,6 +41,7 @@ type Checker struct {
 	agrees func([]netip.Addr) bool // compares an answer with muster's
 	remedy string                  // for a resolver that fails to validate muster's answers
 	alias  string                  // muster's answer, if that is only an alias
+	ttl    int                     // of muster's answer
 }
 
 // Hop is the result of one step of a lookup.
@@ -105,6 +107,8 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 			return overlap(theirs, ours.Addrs) || c.draws(ctx, t.Server, name, ours)
 		}
 	}
+
+	c.ttl = ours.TTL
 
 	if kind == Unbound {
 		c.unboundConfig(r, t)
@@ -231,6 +235,26 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 	default:
 		r.add(hop, true, "%s answers %s", who, formatAddrs(theirs.Addrs))
 	}
+
+	if len(theirs.Addrs) > 0 { // also if they differ from muster's, because the resolver may have kept them
+		c.warnOfLongerTTL(ctx, r, hop, server, theirs)
+	}
+}
+
+// warnOfLongerTTL adds a warning if a server keeps answers for longer than muster allows.
+func (c *Checker) warnOfLongerTTL(ctx context.Context, r *Report, hop string, server netip.AddrPort, first Reply) {
+	// dnsmasq passes the first reply on unchanged. Only a reply from its cache shows the raised TTL.
+	ttl := first.TTL
+	if cached, err := c.Query(ctx, server, r.Name); err == nil { // without it, the first reply decides
+		ttl = max(ttl, cached.TTL)
+	}
+	if ttl <= c.ttl {
+		return
+	}
+
+	text := fmt.Sprintf("%s answers with a TTL of %d s, and muster with %d s, so programs may get a dead instance for that long: "+
+		"remove unbound's cache-min-ttl or dnsmasq's min-cache-ttl, and restart the resolver", server, ttl, c.ttl)
+	r.Warnings = append(r.Warnings, Warning{hop, text})
 }
 
 // program resolves the name as programs do.

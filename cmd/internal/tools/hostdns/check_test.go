@@ -85,6 +85,46 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsOfALongerTTL(t *testing.T) {
+	resolver := netip.MustParseAddrPort("127.0.0.1:53")
+
+	for _, row := range []struct {
+		name   string
+		ours   int
+		theirs []int // of its replies in turn
+		want   string
+	}{
+		{"the same TTL", 0, []int{0, 0}, ""},
+		{"a cache that counts down", 30, []int{30, 29}, ""},
+		{"unbound raises it at once", 0, []int{60, 60}, "127.0.0.1:53 answers with a TTL of 60 s, and muster with 0 s"},
+		{"dnsmasq raises it in its cache", 5, []int{5, 59}, "127.0.0.1:53 answers with a TTL of 59 s, and muster with 5 s"},
+	} {
+		query := func(_ context.Context, server netip.AddrPort, _ string) (Reply, error) {
+			reply := Reply{Rcode: "NOERROR", Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.1")}, TTL: row.ours}
+			if server == resolver {
+				reply.TTL = row.theirs[0]
+				row.theirs = row.theirs[1:]
+			}
+			return reply, nil
+		}
+		c := &Checker{Host: newHost(t, map[string]string{"/etc/resolv.conf": "nameserver 127.0.0.1\n"}), Query: query}
+
+		target := defaultTarget()
+		r, err := c.Check(t.Context(), &target, Dnsmasq, resolver, "web.service.consul")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := ""
+		for _, w := range r.Warnings {
+			got += w.Text
+		}
+		if !r.OK || !strings.HasPrefix(got, row.want) || (got == "") != (row.want == "") {
+			t.Errorf("%s: OK is %t, with the warnings %q; want it OK, with %q", row.name, r.OK, got, row.want)
+		}
+	}
+}
+
 func TestListenAddr(t *testing.T) {
 	seen := []Listener{
 		{Protocol: "udp", Addr: netip.MustParseAddrPort("0.0.0.0:53"), Program: "dnsmasq"},
