@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Runs the checks of the manual against real programs, in a cluster from `muster init`. Clients probe, and the server is asked.
-# Usage: [PARTS='postgres mariadb redis hold web'] contrib/test/checks/run.sh [MUSTER-BINARY]
+# Usage: [PARTS='postgres mariadb redis hold web https'] contrib/test/checks/run.sh [MUSTER-BINARY]
 #
 # The parts mostly wait, so they run side by side. Each has its own cluster, network and /run.
 . "$(dirname "$0")/../lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2 nginx:nginx-light gunicorn:gunicorn redis-server:redis-server \
-  pg_ctlcluster:postgresql mariadbd-safe:mariadb-server
+  pg_ctlcluster:postgresql mariadbd-safe:mariadb-server caddy:caddy openssl:openssl
 setup "$@"
 
-read -ra parts <<<"${PARTS:-postgres mariadb redis hold web}"
+read -ra parts <<<"${PARTS:-postgres mariadb redis hold web https}"
 if [ ${#parts[@]} -gt 1 ]; then
   running=() status=0
   for part in "${parts[@]}"; do
