@@ -21,6 +21,14 @@ stop "$database"
 run_redis --key-load-delay 2000 --loading-process-events-interval-bytes 1024
 fails redis -LOADING
 
+step 'the files of use/primaries.md fail then too'
+primaries=$(block_with "$repo/contrib/docs/use/primaries.md" json '"name": "redis"' | filled)
+change_services a < <(jq -s '{services: [to_entries[] | .value.service + {name: "redis-\(.key)"}]}' <<<"$primaries")
+loading() { api a /v1/agent/checks | jq -r '.[] | select(.Status == "critical" and (.Output | contains("-LOADING"))).ServiceName'; }
+is 'redis-0 redis-1' loading
+is NXDOMAIN rcode "${ip[server]}" primary.redis-0.service.consul
+change_services a < <(recipe Redis json)
+
 step 'a replica that has never synchronised'
 crash "$database"
 run_redis --replicaof 127.0.0.1 6380
