@@ -44,3 +44,29 @@ stop "$database"
 run_postgres
 passes postgres
 is t runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery()'
+
+step 'PgBouncer, with the settings of the manual, connects soon after a gap'
+spawn dnsmasq dnsmasq -k -u root --pid-file= -C /dev/null --no-resolv --bind-interfaces --listen-address=127.0.0.53 \
+  --server="/consul/${ip[server]}#8600"
+echo 'nameserver 127.0.0.53' >resolv.conf
+cat >pgbouncer.ini <<INI
+[databases]
+postgres = host=postgres.service.consul user=muster password=secret
+[pgbouncer]
+listen_addr = 127.0.0.1
+auth_type = any
+resolv_conf = $tmp/resolv.conf
+$(block_with "$repo/contrib/docs/reference/differences.md" ini dns_max_ttl)
+INI
+chmod 644 resolv.conf pgbouncer.ini
+spawn_as postgres pgbouncer /usr/sbin/pgbouncer pgbouncer.ini
+await 30 'PgBouncer listens' has 'process up' pgbouncer.log
+
+at a maint -enable -service postgres
+is NXDOMAIN rcode "${ip[server]}" postgres.service.consul
+through_pgbouncer() { PGCONNECT_TIMEOUT=2 psql -h 127.0.0.1 -p 6432 -U muster -d postgres -Atc 'SELECT 1'; }
+! capture through_pgbouncer || fail 'PgBouncer connects without a name'
+has 'dns lookup failed' -i pgbouncer.log || fail "PgBouncer has not looked the name up: $(<pgbouncer.log)"
+
+at a maint -disable -service postgres
+await_match 8 'a query works again' 1 through_pgbouncer # PgBouncer's own default waits for 15 s

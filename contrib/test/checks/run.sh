@@ -5,7 +5,8 @@
 # The parts mostly wait, so they run side by side. Each has its own cluster, network and /run.
 . "$(dirname "$0")/../lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2 nginx:nginx-light gunicorn:gunicorn redis-server:redis-server \
-  pg_ctlcluster:postgresql mariadbd-safe:mariadb-server caddy:caddy openssl:openssl
+  pg_ctlcluster:postgresql mariadbd-safe:mariadb-server caddy:caddy openssl:openssl \
+  /usr/sbin/pgbouncer:pgbouncer dnsmasq:dnsmasq-base
 setup "$@"
 
 read -ra parts <<<"${PARTS:-postgres mariadb redis hold web https}"
