@@ -28,7 +28,8 @@ CMD ["0.0.0.0:8080"]
 FROM ${BASE_IMAGE} AS muster
 # Health checks in compose files call curl and jq. A copy of libcap's capsh lets the agent bind ports below 1024. The
 # capability is not on muster itself, because that file could then not start where all capabilities are dropped.
-ARG PACKAGES="curl jq libcap"
+# tini waits for the orphans of script checks; see entrypoint.sh.
+ARG PACKAGES="curl jq libcap tini"
 RUN if [ -n "$PACKAGES" ] && command -v apk; then apk add --no-cache $PACKAGES; fi \
  && if capsh=$(command -v capsh); then \
       mkdir -p /usr/local/libexec && cp "$capsh" /usr/local/libexec/capsh && setcap cap_net_bind_service=ep /usr/local/libexec/capsh; fi

@@ -91,12 +91,19 @@ case " $* " in
 esac
 set -- agent "$@"
 
+# A script check can leave orphans, as a pipeline or BusyBox's timeout does. They become children of process 1, and stay
+# zombies unless it waits for them. With "--init" or a shared PID namespace, another program is process 1 and does that.
+# The agent knows tini by its name: below another init, it would take each restart of the container for a reboot.
+init=''
+if [ $$ = 1 ] && command -v tini >/dev/null; then init='tini --'; fi
+
 # A user other than root gets the container's capability for ports below 1024 only through capsh. Root has it already.
 capsh='/usr/local/libexec/capsh --caps=cap_net_bind_service=eip --addamb=cap_net_bind_service'
 if ! grep -q '^Uid:[[:space:]]*0[[:space:]]' /proc/self/status; then
-  if $capsh --shell=/usr/local/bin/muster -- version >/dev/null 2>&1; then exec $capsh --shell=/usr/local/bin/muster -- "$@"; fi
+  # shellcheck disable=SC2086 # both are lists of words
+  if $capsh --shell=/usr/local/bin/muster -- version >/dev/null 2>&1; then exec $init $capsh --shell=/usr/local/bin/muster -- "$@"; fi
   if [ -n "${CONSUL_ALLOW_PRIVILEGED_PORTS+set}" ]; then
     echo 'CONSUL_ALLOW_PRIVILEGED_PORTS has no effect: it needs the capability NET_BIND_SERVICE, no "no-new-privileges", and capsh in the image' >&2
   fi
 fi
-exec muster "$@"
+exec $init muster "$@"

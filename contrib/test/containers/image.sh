@@ -76,6 +76,36 @@ stays_client "${harmless[@]}" -v client:/var/lib/muster muster
 stays_client -v client:/var/lib/muster muster # the last container has left its state
 stays_client "${harmless[@]}" muster agent
 
+step 'script checks leave no zombies'
+orphans=(-e 'CONSUL_LOCAL_CONFIG={"enable_local_script_checks": true, "checks": [
+  {"name": "orphan", "args": ["sh", "-c", "echo >>/tmp/probes; timeout 5 true; sleep 5 | cat &"], "interval": "100ms"},
+  {"name": "beat", "ttl": "1h"}]}')
+run with-tini "${orphans[@]}" muster "${server[@]}"
+run with-init --init "${orphans[@]}" muster "${server[@]}"
+run without-tini -v /dev/null:/usr/bin/tini:ro "${orphans[@]}" muster "${server[@]}"
+zombies() { engine exec "$1" sh -c 'cat /proc/[0-9]*/status 2>/dev/null | grep -c "^State:.Z"'; }
+for name in with-tini with-init without-tini; do
+  await 60 "probes in $name" engine exec $name sh -c '[ "$(wc -l </tmp/probes)" -ge 10 ]'
+done
+is tini engine exec with-tini cat /proc/1/comm
+is 0 zombies with-tini
+is 0 zombies with-init
+await_match 30 'a base without tini runs, and has them' '[1-9]*' zombies without-tini
+
+step 'below tini, the agent gets signals, and checks outlast a restart'
+beat() { engine exec "$1" sh -c 'curl -sf http://127.0.0.1:8500/v1/agent/checks | jq -r .beat.Status'; }
+for name in with-tini with-init; do
+  capture engine exec $name curl -sf -X PUT http://127.0.0.1:8500/v1/agent/check/pass/beat
+  engine kill -s HUP $name >/dev/null
+  await 30 "$name reloads" logged $name reloaded
+  end $name
+  is 0 engine wait $name
+
+  engine start $name >/dev/null
+  is passing beat $name
+done
+end with-tini with-init without-tini
+
 step 'a stop during the enrolment starts no agent'
 printf '#!/bin/sh\n[ "$1" != enroll ] || kill 1\n' >"$tmp/stop-in-enrolment"
 chmod 755 "$tmp/stop-in-enrolment"

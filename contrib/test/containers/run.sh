@@ -7,7 +7,7 @@
 make_tmp
 . "$repo/contrib/test/lib/engines.sh"
 . "$repo/contrib/test/lib/podman.sh"
-require capsh:libcap2-bin
+require capsh:libcap2-bin tini:tini
 
 step 'base images'
 root=$tmp/root
@@ -24,6 +24,7 @@ mkdir "$tmp/packages"
 package curl curl
 package jq jq
 package libcap capsh setcap
+package tini tini
 printf '#!/bin/sh -e\nshift 2\nfor name; do tar -C / -xf "/packages/$name"; done\n' >"$root/bin/apk"
 chmod +x "$root/bin/apk"
 tar -C "$root" -c . | podman import -q --change 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' - docker.io/library/alpine:3.22 >/dev/null
