@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -39,6 +38,8 @@ func readBook(files fs.FS) (*book, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	b.addSynonyms()
 
 	if err := b.addRedirects(files); err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (b *book) addRedirects(files fs.FS) error {
 // A browser does not send the anchor, so the server can only redirect the page. The browser keeps the anchor. If that
 // section has moved elsewhere, the page has a hidden link with the anchor as its id, and manual.js follows it.
 func (b *book) addRedirect(from, to string) error {
-	if !b.has(to) {
+	if b.section(to) == nil {
 		return fmt.Errorf("the manual has no %s", to)
 	}
 
@@ -113,12 +114,18 @@ func (b *book) addRedirect(from, to string) error {
 	return nil
 }
 
-// has reports whether a page exists, and also its section if the target has an anchor.
-func (b *book) has(target string) bool {
+// section returns the section that a link leads to, or nil. Without an anchor, that is the first of the page.
+func (b *book) section(target string) *section {
 	name, anchor, _ := strings.Cut(target, "#")
 	p := b.pages[name]
 	if p == nil {
-		return false
+		return nil
 	}
-	return anchor == "" || slices.ContainsFunc(p.sections, func(s *section) bool { return s.ID == anchor })
+
+	for _, s := range p.sections {
+		if anchor == "" || s.ID == anchor {
+			return s
+		}
+	}
+	return nil
 }

@@ -32,7 +32,8 @@ type page struct {
 	Body  template.HTML
 	Moved map[string]string // the new places of former sections, by their anchors
 
-	sections []*section // the first has the title as its heading
+	sections []*section    // the first has the title as its heading
+	glossary []glossaryRow // empty on all pages but the glossary
 }
 
 // section is a heading and the text up to the next one.
@@ -76,6 +77,9 @@ func readPage(files fs.FS, name string) (*page, error) {
 
 	p := &page{Path: name, Title: plainText(tree.FirstChild(), source), Moved: map[string]string{}}
 	p.split(tree, source)
+	if name == glossaryPage {
+		p.glossary = readGlossary(tree, source)
+	}
 
 	var body strings.Builder
 	if err := markdown.Renderer().Render(&body, source, tree); err != nil {

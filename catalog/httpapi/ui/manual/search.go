@@ -23,12 +23,17 @@ const (
 	phraseFactor  = 2.0 // the section has the whole query, such as a config key or a message
 	guideFactor   = 1.2 // a guide comes before an equal section of the reference
 
+	// synonymFactor is far above what words can add up to. So the glossary decides which section is first.
+	synonymFactor = 100.0
+
 	usualSectionBytes = 800
 )
 
 // fillers are the words of a question that say nothing about its subject.
 const fillers = " a an and are at be can do does for from how i if in is it me my of on or should " +
 	"that the to what when where which with "
+
+func isFiller(word string) bool { return strings.Contains(fillers, " "+word+" ") }
 
 // wordList is a text in lower case, with one space around each word and nothing else.
 type wordList string
@@ -42,7 +47,10 @@ func wordsOf(text string) wordList {
 func (l wordList) has(pattern string) bool { return strings.Contains(string(l), pattern) }
 
 // sectionWords is what the search knows of a section.
-type sectionWords struct{ title, heading, all wordList }
+type sectionWords struct {
+	title, heading, all wordList
+	synonyms            []string // from the glossary, each as subjectOf returns it
+}
 
 // wordJoint matches where two words meet in a name such as MusterDiskFull.
 var wordJoint = regexp.MustCompile(`([a-z])([A-Z])`)
@@ -68,8 +76,9 @@ type term struct {
 }
 
 type query struct {
-	phrase string // all words, to find in a wordList
-	terms  []term
+	phrase  string // all words, to find in a wordList
+	subject string // to compare with synonyms
+	terms   []term
 }
 
 type result struct {
@@ -109,12 +118,13 @@ func search(sections []*section, text string) ([]result, error) {
 }
 
 func parseQuery(sections []*section, text string) query {
-	q := query{phrase: string(wordsOf(text))}
+	words := wordsOf(text)
+	q := query{phrase: string(words), subject: subjectOf(words)}
 
 	for word := range strings.FieldsSeq(q.phrase) {
 		pattern := patternOf(word)
 		repeated := slices.ContainsFunc(q.terms, func(t term) bool { return t.pattern == pattern })
-		if repeated || strings.Contains(fillers, " "+word+" ") {
+		if repeated || isFiller(word) {
 			continue
 		}
 
@@ -175,6 +185,9 @@ func (q query) score(s *section) float64 {
 
 	if len(q.terms) > 1 && s.words.all.has(q.phrase) {
 		score *= phraseFactor
+	}
+	if q.isSynonymOf(s) {
+		score *= synonymFactor
 	}
 	if !strings.HasPrefix(s.Page.Path, "reference/") {
 		score *= guideFactor
