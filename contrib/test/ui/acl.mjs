@@ -14,7 +14,7 @@ const row = (view, name) => view.locator("tr[data-key]", { has: view.getByRole("
 // useToken enters a token, which reloads the page.
 async function useToken(view, secret) {
   await view.locator("#token").click();
-  await view.getByLabel("Secret ID").fill(secret);
+  await view.getByRole("dialog").getByLabel("Secret ID").fill(secret);
   await Promise.all([view.waitForEvent("load"), view.getByRole("button", { name: "Use" }).click()]);
 }
 
@@ -31,8 +31,8 @@ export async function fill(agent) {
 
 export const steps = {
   async "the pages show only what the token may read"({ view, agent, secret }) {
-    await visit(view, agent.base, "#/services");
-    await view.getByText(/ACLs hide results.*muster acl token create/).waitFor();
+    await view.goto(`${agent.base}/ui/#/services`);
+    await view.locator(".sign-in", { hasText: "muster acl token create" }).waitFor();
     await useToken(view, "misspelt");
     await notice(view, "does not know this token");
     await useToken(view, secret);
@@ -41,7 +41,7 @@ export const steps = {
     await view.locator("#token").click();
     await view.getByRole("status").getByText('This page uses the token "shop window".').waitFor();
     await view.getByRole("button", { name: "Remove token" }).click();
-    await view.getByText("ACLs hide results").waitFor();
+    await view.getByRole("heading", { name: "Sign in" }).waitFor();
   },
 
   async "what the token may not write is read-only"({ view, agent, secret }) {

@@ -1,9 +1,9 @@
 // Starts muster agents for the tests, each on its own loopback address, and calls their HTTP API.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -34,6 +34,24 @@ export class Agent {
 
   // member runs an agent of a cluster, with a data directory. It does not wait for a leader.
   static member(address, config) { return Agent.#launch(address, config, (dir) => ["-ui", "-data-dir", join(dir, "data")]); }
+
+  /**
+   * secured runs the first server of a cluster from "muster init". Its requests carry the management token.
+   *
+   * @param {string} address
+   * @param {string} name
+   * @returns {Promise<Agent>}
+   */
+  static async secured(address, name) {
+    const agent = await Agent.#launch(address, { node_name: name }, (dir) => {
+      const configDir = join(dir, "config");
+      execFileSync(binary, ["init", "-config-dir", configDir, "-data-dir", join(dir, "data"), "-node", name, "-bind", address], { stdio: "pipe" });
+      return ["-config-dir", configDir];
+    });
+
+    agent.token = (await readFile(join(agent.dir, "config", "tokens", "management.token"), "utf8")).trim();
+    return agent;
+  }
 
   static async #launch(address, config, flags) {
     assert.ok(binary, "MUSTER must name the binary");

@@ -15,8 +15,17 @@ import * as outage from "./outage.mjs";
 import { steps as paged } from "./paged.mjs";
 import { steps as pages } from "./pages.mjs";
 import { checkTimings, steps as scale } from "./scale.mjs";
+import * as signIn from "./sign-in.mjs";
 import { steps as timeline } from "./timeline.mjs";
 import { expected, steps as trouble } from "./trouble.mjs";
+
+/**
+ * @typedef {object} Context
+ * @property {import("playwright-core").Page} view
+ * @property {Agent} agent
+ * @property {(file: string) => Promise<unknown>} look
+ * @typedef {Record<string, (context: Context) => Promise<void>>} Steps
+ */
 
 const screenshots = fileURLToPath(new URL(process.env.SHOTS ? "../../docs/ui/" : "out/", import.meta.url));
 const measurements = {};
@@ -72,6 +81,9 @@ try {
   const withACLs = await Agent.start("127.61.7.4", acl.config);
   agents.push(withACLs);
   await run(browser, acl.steps, { agent: withACLs, secret: await acl.fill(withACLs) }, expected);
+  const secured = await signIn.start();
+  agents.push(secured);
+  await run(browser, signIn.steps, { agent: secured }, expected);
   const large = await Agent.start("127.61.7.2");
   agents.push(large);
   await registerMany(large, 1000, 10000);

@@ -17,9 +17,10 @@ import { queryPage } from "./query.js";
 import { servicePage } from "./service.js";
 import { servicesPage } from "./services.js";
 import { sessionsPage } from "./sessions.js";
+import { isLocked, signInPage } from "./sign-in.js";
 import { theme } from "./theme.js";
 import { tokenDialog } from "./token-dialog.js";
-import { hasToken, tokenSource } from "./token.js";
+import { hasToken } from "./token.js";
 
 const catalog = new Catalog(datacenter ? Poll : undefined), freshness = new Freshness();
 const main = document.getElementById("main"), nav = document.getElementById("nav");
@@ -29,6 +30,9 @@ const pages = { services: (app, r) => (r.parts.length ? servicePage : servicesPa
 const unknownAgent = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // used if the token may not read agent/self
 const names = Object.keys(pages);
 let current = null, at = "", ready = false, self = null, ownNode = "", wasStale = false;
+let beginning = false;
+let locked = false; // ACLs hide the whole catalog. Keys and the other pages have permissions of their own.
+const catalogPages = ["services", "nodes"];
 const everything = { all: true, nodes: new Set(), services: new Set() };
 const pageErrors = new Set(); // topics of the notices that the current page has shown
 
@@ -86,7 +90,7 @@ function show() {
   for (const topic of pageErrors) notice(topic, "");
   const route = routeOf(hash);
   const scroll = current?.list?.element.scrollTop, row = document.activeElement?.closest?.("tr[data-key]")?.dataset.key, before = main.dataset.place, place = `${route.page}/${route.page === "services" && route.parts.length ? route.parts[0] : ""}`;
-  current = pages[route.page](app, route);
+  current = locked && catalogPages.includes(route.page) ? signInPage() : pages[route.page](app, route);
   main.dataset.place = place;
   main.replaceChildren(current.element);
   current.update(everything);
@@ -102,17 +106,48 @@ function show() {
 }
 
 // begin shows the first page, once it is known what the catalog holds and whether that is current.
-function begin() {
-  if (ready || !catalog.loaded || freshness.state === "wait") return;
+async function begin() {
+  if (beginning || !catalog.loaded || freshness.state === "wait") return;
+  beginning = true;
+
+  locked = await isLocked(catalog);
+  if (locked) setAccess("acl", true);
+
   ready = true;
   show();
+  current.focus?.();
+}
+
+// unlock replaces the form with its page, once there is something to see without a token.
+function unlock() {
+  if (!locked || catalog.nodes.size === 0) return;
+  locked = false;
+
+  if (!main.querySelector(".sign-in")) return;
+  at = "";
+  show();
+}
+
+// showFailure says why there is no first page. If the agent refuses the token, it asks for another.
+function showFailure() {
+  if (!catalog.refusal) {
+    const text = catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying.";
+    main.replaceChildren(h("p", { class: "empty" }, text));
+    return;
+  }
+
+  if (main.querySelector(".sign-in")) return; // a retry must not clear what the user has typed
+  const form = signInPage();
+  main.replaceChildren(form.element);
+  form.focus();
 }
 
 showLive(document.getElementById("live"), catalog, freshness);
 catalog.addEventListener("state", () => {
-  if (!ready && catalog.state === "lost") main.replaceChildren(h("p", { class: "empty" }, catalog.refusal ? `This needs another token. ${tokenSource}` : catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying."));
+  if (!ready && catalog.state === "lost") showFailure();
 });
 catalog.addEventListener("change", ({ detail }) => (ready ? current.update(detail) : begin()));
+catalog.addEventListener("change", unlock);
 freshness.addEventListener("poll", () => {
   catalog.markFailed(freshness.failed);
   // Without servers no change arrives, but gossip, the agent's checks and DNS answers go on changing.

@@ -2,20 +2,14 @@
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { hasToken, storeToken, tokenSource } from "./token.js";
+import { hasToken, storeToken, submitToken, tokenSource } from "./token.js";
 
 export function tokenDialog() {
   const secret = h("input", { type: "password", id: "secret", autocomplete: "off", spellcheck: "false", required: true, autofocus: true });
   const whose = h("p", { class: "dim", role: "status" }, hasToken ? "" : "This page has no token. It shows what anyone may see.");
   const use = (event) => {
     event.preventDefault();
-    const text = secret.value.trim();
-    if (!/^[!-~]+$/.test(text)) return void (whose.textContent = "A token has no spaces and no accented letters.");
-    try {
-      storeToken(text);
-    } catch {
-      whose.textContent = "This browser does not store data for the page, so it cannot keep a token.";
-    }
+    whose.textContent = submitToken(secret.value);
   };
   const box = h("dialog", { "aria-labelledby": "token-title" }, h("h2", { id: "token-title" }, "Token"), whose,
     h("form", { class: "edit", submit: use }, h("label", { for: "secret" }, "Secret ID"), secret,

@@ -6,7 +6,8 @@ try { secret = sessionStorage.getItem(storageKey) ?? ""; } catch { /* storage ma
 
 export const hasToken = secret !== "";
 
-export const tokenSource = 'On the first server, "sudo muster acl token create -policy-name ui" prints one as its SecretID.';
+export const tokenCommand = "sudo muster acl token create -policy-name ui";
+export const tokenSource = `On the first server, "${tokenCommand}" prints one as its SecretID.`;
 
 // headers returns the headers for every request.
 export function headers() {
@@ -18,4 +19,22 @@ export function storeToken(next) {
   if (next) sessionStorage.setItem(storageKey, next);
   else sessionStorage.removeItem(storageKey);
   location.reload();
+}
+
+/**
+ * submitToken stores a token that the user has typed.
+ *
+ * @param {string} typed
+ * @returns {string} why the token cannot be stored, or ""
+ */
+export function submitToken(typed) {
+  const text = typed.trim();
+  if (!/^[!-~]+$/.test(text)) return "A token has no spaces and no accented letters.";
+
+  try {
+    storeToken(text);
+    return "";
+  } catch {
+    return "This browser does not store data for the page, so it cannot keep a token.";
+  }
 }
