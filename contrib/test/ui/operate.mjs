@@ -101,11 +101,11 @@ export const steps = {
     await visit(view, agent.base, "#/services/shift");
     await view.locator(".pane h2", { hasText: "shift-3" }).waitFor();
     const button = view.getByRole("button", { name: "Start maintenance" });
-    await view.locator(".split > .rows a", { hasText: "shift-1" }).evaluate((link) => getSelection().selectAllChildren(link));
+    await view.locator(".split > .rows .instance-id", { hasText: "shift-1" }).evaluate((link) => getSelection().selectAllChildren(link));
     await button.focus();
     await report("shift-3", "pass");
     await view.locator(".pane h2", { hasText: "shift-1" }).waitFor();
-    assert.deepEqual(await view.locator(".split > .rows tr[data-key] a").allTextContents(), ids);
+    assert.deepEqual(await view.locator(".split > .rows tr[data-key] .instance-id").allTextContents(), ids);
     assert.equal(await view.evaluate(() => String(getSelection())), "shift-1");
     assert.equal(await button.evaluate((b) => b === document.activeElement), false);
     for (const id of ids) await agent.put(`/v1/agent/service/deregister/${id}`);

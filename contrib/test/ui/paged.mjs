@@ -113,7 +113,7 @@ export const steps = {
     const shows = (links, want) => eventually(async () => assert.deepEqual(await links.allTextContents(), want));
 
     await visit(view, agent.base, "#/services/mail");
-    await shows(view.getByRole("table", { name: "Instances of" }).getByRole("link"), ["mail-3", "mail-1", "mail-2"]);
+    await shows(view.getByRole("table", { name: "Instances of" }).getByRole("link"), ["sick mail-3", "drained mail-1", "sick mail-2"]);
     await view.locator(".pane pre", { hasText: "queue is full" }).waitFor();
 
     await visit(view, agent.base, "#/nodes/sick");

@@ -55,7 +55,7 @@ export const steps = {
     await visit(view, agent.base, "#/services/checkout");
     await view.locator(".pane h2", { hasText: "checkout-2" }).waitFor();
     await view.locator(".pane .check.critical pre", { hasText: "connection refused" }).waitFor();
-    await row(view, "checkout-1").first().click();
+    await row(view, "web1 checkout-1").first().click();
     await view.locator(".pane h2", { hasText: "checkout-1" }).waitFor();
     await shownText(view, "a heartbeat of the order queue");
     await shownText(view, "2.4.1");

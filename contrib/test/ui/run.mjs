@@ -8,6 +8,7 @@ import { Agent, registerMany } from "./agent.mjs";
 import { open, page } from "./browser.mjs";
 import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
+import { steps as instances } from "./instances.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
 import { steps as operate } from "./operate.mjs";
@@ -74,6 +75,7 @@ try {
   const inTrouble = await Agent.start("127.61.7.10", { node_name: "web1" });
   agents.push(inTrouble);
   await run(browser, paged, { agent: inTrouble });
+  await run(browser, instances, { agent: inTrouble });
   const cluster = await outage.start();
   agents.push(...cluster);
   await run(browser, outage.steps, { cluster }, expected);

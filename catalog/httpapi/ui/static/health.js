@@ -30,7 +30,7 @@ export function healthOf(counts) {
   return counts.maintenance > 0 ? "maintenance" : "passing";
 }
 
-const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
+export const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
 const urgency = ["passing", "maintenance", "warning", "impaired", "critical"];
 

@@ -2,11 +2,12 @@
 
 import { Answers } from "./answers.js";
 import { get, path, noResults } from "./api.js";
-import { badge, facts, h, instanceID, redraw, tags, coalesce } from "./dom.js";
+import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
 import { address, byUrgency, matches, statusOf, validInDNS } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
 import { checkList, checkStates, tagCheckList } from "./checks.js";
+import { instanceName } from "./instance-name.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
 import { sourceOf, sourceText } from "./sources.js";
@@ -25,10 +26,12 @@ export function servicePage(app, route) {
   let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
-    columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Node", class: "wide" }, { title: "Address", class: "wide address" }],
+    columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Address", class: "wide address" }, { title: "Tags", class: "wide instance-tags" }],
     cells: (i) => [
-      instanceID("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i.id),
-      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)], i.node, address(i.at, i.port),
+      instanceName("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i),
+      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)],
+      address(i.at, i.port),
+      i.tags.length > 0 ? h("span", { title: i.tags.join(", ") }, tags(i.tags)) : "",
     ],
   });
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
@@ -41,7 +44,7 @@ export function servicePage(app, route) {
 
   function show() {
     const service = answers.of(app.catalog.services().get(name.toLowerCase()));
-    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id })).sort(byUrgency);
+    rows = (service?.instances ?? []).map((i) => ({ ...i, name: `${i.node} ${i.id}` })).sort(byUrgency);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing" || i.note) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));

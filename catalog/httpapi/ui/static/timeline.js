@@ -3,7 +3,8 @@
 import { noResults, request } from "./api.js";
 import { clock, coalesce, h, instanceID } from "./dom.js";
 import { eventList } from "./events.js";
-import { ago, matches } from "./health.js";
+import { ago, compare, matches } from "./health.js";
+import { instanceName } from "./instance-name.js";
 import { List } from "./list.js";
 import { rowsOf, serviceSpans, subjectKey, totals } from "./spans.js";
 
@@ -101,7 +102,7 @@ export class Timeline {
     for (const r of rows) r.totals = totals(r.spans);
     const longer = (a, b, status) => b.totals[status] - a.totals[status];
     return rows.sort((a, b) => !b.id - !a.id || longer(a, b, "critical") || longer(a, b, "maintenance") || longer(a, b, "warning")
-      || (b.status === "absent") - (a.status === "absent") || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
+      || (b.status === "absent") - (a.status === "absent") || compare(a.node, b.node) || compare(a.id, b.id));
   }
 
   #show() {
@@ -121,10 +122,14 @@ export class Timeline {
 
   #subject(row) {
     const { node, id, service, status } = row;
-    const name = !id ? h("strong", null, node ? "the node" : "the service")
-      : status === "absent" ? instanceID("span", { title: id }, id) : instanceID("a", { href: this.app.link("services", service, node, id) + this.app.wanted() }, id);
-    const where = [this.scope.service && node, status === "absent" && "gone"].filter(Boolean).join(" · ");
-    return [name, where && h("span", { class: "more", title: where }, where)];
+    if (!id) return h("strong", null, node ? "the node" : "the service");
+
+    const gone = status === "absent";
+    const tag = gone ? "span" : "a";
+    const properties = gone ? { title: id } : { href: this.app.link("services", service, node, id) + this.app.wanted() };
+    if (!this.scope.service) return [instanceID(tag, properties, id), gone && h("span", { class: "more" }, "gone")];
+
+    return h("span", { class: "named" }, instanceName(tag, properties, row), gone && h("span", { class: "dim" }, "gone"));
   }
 }
 
