@@ -11,6 +11,7 @@ import { config, fill } from "./fill.mjs";
 import { steps as instances } from "./instances.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
+import { steps as nodes } from "./nodes.mjs";
 import { steps as operate } from "./operate.mjs";
 import * as outage from "./outage.mjs";
 import { steps as paged } from "./paged.mjs";
@@ -76,6 +77,9 @@ try {
   agents.push(inTrouble);
   await run(browser, paged, { agent: inTrouble });
   await run(browser, instances, { agent: inTrouble });
+  const healthy = await Agent.start("127.61.7.23", { node_name: "app1" });
+  agents.push(healthy);
+  await run(browser, nodes, { agent: healthy });
   const cluster = await outage.start();
   agents.push(...cluster);
   await run(browser, outage.steps, { cluster }, expected);

@@ -2,7 +2,7 @@
 
 import { find, retryDelay, sleep, untilVisible } from "./api.js";
 import { datacenter } from "./datacenter.js";
-import { withAnswers } from "./health.js";
+import { validInDNS, withAnswers } from "./health.js";
 
 // No event says that an instance is slow or flaky, or that gossip has taken it out. So the page asks again and again.
 const pollMs = 2000;
@@ -13,6 +13,7 @@ export class Answers {
   #all = null; // stays null for another datacenter, and while DNS is off
   #instances = new Map(); // these two are by lower-case service name
   #tags = new Map();
+  #out = new Map(); // why an instance is out, by instanceKey
 
   constructor(app, changed) {
     if (!datacenter) this.#follow(app, changed);
@@ -26,6 +27,17 @@ export class Answers {
 
     const key = service.name.toLowerCase();
     return withAnswers(service, { Failure: this.#all.Failure, Instances: this.#instances.get(key), Tags: this.#tags.get(key) });
+  }
+
+  /**
+   * whyOut says why DNS leaves out an instance whose checks pass or warn.
+   *
+   * @param {{node: string, id: string, service: string}} instance
+   * @returns {string | undefined} undefined if it is in DNS, or the agent does not say
+   */
+  whyOut({ node, id, service }) {
+    const why = this.#all?.Failure || (this.#out.size > 0 && this.#out.get(instanceKey(node, id)));
+    return why && validInDNS(service) ? why : undefined;
   }
 
   async #follow(app, changed) {
@@ -43,6 +55,7 @@ export class Answers {
         this.#all = all;
         this.#instances = byService(all?.Instances);
         this.#tags = byService(all?.Tags);
+        this.#out = reasonsToBeOut(all?.Instances);
         changed();
       }
 
@@ -50,6 +63,13 @@ export class Answers {
       await untilVisible(signal);
     }
   }
+}
+
+const instanceKey = (node, id) => `${node.toLowerCase()}/${id}`;
+
+function reasonsToBeOut(exceptions = []) {
+  const out = exceptions.filter((x) => !x.InDNS);
+  return new Map(out.map((x) => [instanceKey(x.Node, x.ID), x.Why]));
 }
 
 function byService(exceptions = []) {

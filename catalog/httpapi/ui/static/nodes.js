@@ -1,13 +1,15 @@
 // The list of nodes and the page of one node.
 
+import { Answers } from "./answers.js";
 import { find, follow, get, noResults } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse, worst } from "./health.js";
+import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
+import { nodeHealth, troublesOf } from "./node-health.js";
 import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
 import { firstLine } from "./trouble.js";
@@ -65,47 +67,61 @@ class Peers {
   isSelf(node) { return node.toLowerCase() === this.#self; }
 }
 
-// nodeHealth returns a node's status and the number of its critical instances. The status is that of its own checks,
-// but at least a warning if an instance is critical or the agent is not reporting.
-function nodeHealth(node, peers) {
-  const causes = causesOn(node.checks.values()), own = causes.get("");
-  const failing = [...node.instances.keys()].map((id) => worse(own, causes.get(id))).filter((c) => c && statusOf(c) === "critical").length;
-  const warns = failing > 0 || peers.isNotReporting(node.row.Node);
-  return { status: worst([own ? statusOf(own) : "passing", warns ? "warning" : "passing"]), failing };
+// instanceCount shows the number of a node's instances, and their most urgent trouble. The tooltip has all troubles.
+function instanceCount(node) {
+  const troubles = troublesOf(node);
+  if (troubles.length === 0) return String(node.instances);
+
+  const texts = troubles.map(({ count, state }) => `${count} of ${node.instances} ${state}`);
+  return h("span", { class: troubles[0].look, title: texts.join(", ") }, texts[0]);
+}
+
+// instanceStatus shows the status of an instance's checks, and says if DNS leaves it out in spite of them.
+function instanceStatus({ status, whyOut }) {
+  return [badge(status), whyOut && h("span", { class: "bad out" }, " not in DNS")];
 }
 
 const agentBadge = (state) => badge(state === "not reporting" ? "warning" : state, state);
 
 const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || byUrgency(a, b);
 
+// byUrgencyInDNS sorts an instance that DNS leaves out among the critical ones.
+function byUrgencyInDNS(a, b) {
+  const rated = (instance) => (instance.whyOut ? { ...instance, status: "critical" } : instance);
+  return byUrgency(rated(a), rated(b));
+}
+
 export function nodesPage(app, route) {
   const list = new List({
     label: "Nodes", empty: "No node matches.", key: (n) => n.name,
     columns: [{ title: "Node" }, { title: "Address", class: "wide" }, { title: "Agent", class: "status agent" }, { title: "Round trip", class: "number wide" }, { title: "Instances", class: "number instances" }],
-    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, agentBadge(n.state), n.self ? "this agent" : milliseconds(n.rtt), n.failing ? h("span", { class: "bad" }, `${n.failing} of ${n.instances} critical`) : String(n.instances)],
+    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, agentBadge(n.state), n.self ? "this agent" : milliseconds(n.rtt), instanceCount(n)],
   });
   const tools = toolbar(app, route, { placeholder: "name or address", failing: "Failing only", change: () => show() },
     h("label", null, "Sort by ", h("select", { id: "sort", change: () => show() }, h("option", { value: "status" }, "status"), h("option", { value: "rtt" }, "round trip"))));
   const sort = tools.element.querySelector("#sort");
   const peers = new Peers(app, () => show());
+  const answers = new Answers(app, () => show());
   function show() {
     const all = [...app.catalog.nodes.values()].map((n) => ({
-      name: n.row.Node, address: n.row.Address, ...nodeHealth(n, peers), instances: n.instances.size,
+      name: n.row.Node, address: n.row.Address, ...nodeHealth(n, answers, peers.isNotReporting(n.row.Node)), instances: n.instances.size,
       state: peers.state(n.row.Node), rtt: peers.rtt(n.row.Node), self: peers.isSelf(n.row.Node),
     }));
     const near = (n) => (n.self ? -1 : n.rtt ?? Infinity);
     const wanted = all.filter((n) => (!tools.failing || n.status !== "passing") && matches(tools.words, [n.name, n.address]))
       .sort(sort.value === "rtt" ? (a, b) => (near(a) === near(b) ? byUrgency(a, b) : near(a) - near(b)) : byFailures);
-    const held = all.filter((n) => n.status === "maintenance").length;
-    const failing = all.filter((n) => n.status !== "passing").length - held;
-    const counts = [`${wanted.length} of ${all.length} nodes`, failing && `${failing} with failures`, held && `${held} in maintenance`];
+    const partlyHeld = all.filter((n) => n.partlyHeld).length;
+    const held = all.filter((n) => n.status === "maintenance").length - partlyHeld;
+    const failing = all.filter((n) => n.status !== "passing").length - held - partlyHeld;
+    const counts = [`${wanted.length} of ${all.length} nodes`, failing && `${failing} with failures`, held && `${held} in maintenance`,
+      partlyHeld && `${partlyHeld} with instances in maintenance`];
     tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
   }
   show();
   return {
     title: "Nodes", list, element: h("section", { class: "fill" }, h("h1", null, "Nodes"), tools.element, list.element),
-    close: () => { list.close(); peers.close(); },
+    close: () => { list.close(); peers.close(); answers.close(); },
     update: (detail) => { show(); if (detail.all || detail.nodes.size) peers.refresh(); },
   };
 }
@@ -114,23 +130,27 @@ export function nodePage(app, route) {
   const [name] = route.parts;
   const body = h("div");
   const peers = new Peers(app, () => show());
+  const answers = new Answers(app, () => show());
   const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])));
   let drawn = "", known = new Map();
   const load = coalesce(200, () => checkStates(app, name).then((k) => { known = k; app.showError("checks", null); show(); }, (error) => app.showError("checks", error)));
   function show() {
     const node = app.catalog.nodes.get(name.toLowerCase());
     const checks = app.catalog.checksOf(name, ""), member = peers.members.get(name.toLowerCase());
-    const fingerprint = JSON.stringify([node?.row, node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
+    const reasons = [...node?.instances.values() ?? []].map((i) => answers.whyOut(i));
+    const fingerprint = JSON.stringify([node?.row, reasons, node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
-    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, peers);
+    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, answers, peers.isNotReporting(name));
     const instances = [...node?.instances.values() ?? []].map((i) => {
       const cause = worse(causes.get(""), causes.get(i.id));
-      return { ...i, name: i.id, cause, status: cause ? statusOf(cause) : "passing" };
-    }).sort(byUrgency);
+      const status = cause ? statusOf(cause) : "passing";
+      const healthy = status === "passing" || status === "warning";
+      return { ...i, name: i.id, cause, status, whyOut: healthy ? answers.whyOut(i) : undefined };
+    }).sort(byUrgencyInDNS);
     redraw(body,
-      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(health.status),
-        health?.failing > 0 && h("span", { class: "bad" }, `${health.failing} of ${instances.length} instances are critical`)),
+      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(health.status, health.partlyHeld ? "partly in maintenance" : null),
+        node && troublesOf(health).map(({ count, state, look }) => h("span", { class: look }, `${count} of ${instances.length} instances are ${state}`))),
       !node && h("p", { class: "empty" }, noResults(`Node ${name} does not exist, or no longer.`)),
       node && [
         facts([["Address", node.row.Address], ["Agent", agentBadge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
@@ -139,15 +159,15 @@ export function nodePage(app, route) {
         h("h2", null, "Node checks"), checkList(app, checks, known),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances (${instances.length})`),
-        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [badge(i.status),
+        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
-          wrapped(address(i.address || node.row.Address, i.port)), i.cause ? firstLine(i.cause).slice(0, 200) : ""])),
+          wrapped(address(i.address || node.row.Address, i.port)), (i.whyOut ?? (i.cause ? firstLine(i.cause) : "")).slice(0, 200)])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }
   show();
   return {
-    title: name, up: app.link("nodes"), element: h("section", null, body, timeline.element), close: () => { peers.close(); load.stop(); timeline.close(); },
+    title: name, up: app.link("nodes"), element: h("section", null, body, timeline.element), close: () => { peers.close(); answers.close(); load.stop(); timeline.close(); },
     update(detail) {
       if (!detail.all && !detail.nodes.has(name.toLowerCase())) return;
       show();
