@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import * as acl from "./acl.mjs";
 import { Agent, registerMany } from "./agent.mjs";
 import { open, page } from "./browser.mjs";
+import { steps as colours } from "./colours.mjs";
 import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
 import { steps as instances } from "./instances.mjs";
@@ -68,6 +69,7 @@ try {
   await run(browser, pages, { agent, session });
   await run(browser, operate, { agent });
   await run(browser, timeline, { agent }, expected);
+  await run(browser, colours, { agent });
   await run(browser, keys, { agent });
   await run(browser, trouble, { agent }, expected);
   const ofReadme = await Agent.start("127.61.7.9", await example.config("127.61.7.9"));
