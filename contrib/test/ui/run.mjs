@@ -10,6 +10,7 @@ import { steps as colours } from "./colours.mjs";
 import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
 import { steps as header } from "./header.mjs";
+import { steps as hostPolicies } from "./host-policies.mjs";
 import { steps as instances } from "./instances.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
@@ -94,6 +95,7 @@ try {
   agents.push(secured);
   await run(browser, signIn.steps, { agent: secured }, expected);
   await run(browser, header, { agent: secured }, expected);
+  await run(browser, hostPolicies, { agent: secured }, expected);
   const large = await Agent.start("127.61.7.2");
   agents.push(large);
   await registerMany(large, 1000, 10000);

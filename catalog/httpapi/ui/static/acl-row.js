@@ -2,6 +2,7 @@
 
 import { follow, path } from "./api.js";
 import { facts, h, redraw, time } from "./dom.js";
+import { isHostPolicy, policyName } from "./host-policy.js";
 
 const within = (datacenters) => (datacenters?.length ? ` in ${datacenters.join(", ")}` : "");
 
@@ -14,7 +15,17 @@ const identities = (row) => [
 
 // granted lists the grants of a token or role, by name.
 export function granted(row) {
-  return [...[...(row.Roles ?? []), ...(row.Policies ?? [])].map((link) => link.Name || link.ID), ...identities(row)];
+  return [...[...(row.Roles ?? []), ...(row.Policies ?? [])].map((link) => linkName(row, link)), ...identities(row)];
+}
+
+// linkName names a role or policy of a row. A list of tokens lacks the descriptions of their policies. The token of a
+// host has the same one as its policy, unless somebody has added the policy of another host.
+function linkName(row, link) {
+  const expanded = row.ExpandedPolicies?.find((policy) => policy.ID === link.ID);
+  if (expanded) return policyName(expanded);
+
+  const ofOneHost = row.Policies?.filter(isHostPolicy).length === 1;
+  return policyName(link, ofOneHost ? row.Description : "");
 }
 
 const where = { tokens: (id) => `${path("/v1/acl/token/", id)}?expanded`, policies: (id) => path("/v1/acl/policy/", id), roles: (id) => path("/v1/acl/role/", id) };
@@ -22,7 +33,7 @@ const where = { tokens: (id) => `${path("/v1/acl/token/", id)}?expanded`, polici
 export function aclRow(app, kind, id) {
   const stop = new AbortController(), body = h("div"), title = h("span", null, id);
   follow(where[kind](id), stop.signal, (row) => {
-    title.textContent = row?.Name || row?.Description || id;
+    title.textContent = row?.Name ? policyName(row) : row?.Description || id;
     redraw(body, row ? show(app, kind, row) : h("p", { class: "empty" }, "It does not exist, or no longer."));
   }, (error) => {
     app.showError("acl", error);
@@ -35,14 +46,14 @@ export function aclRow(app, kind, id) {
 }
 
 function show(app, kind, row) {
-  const links = (to, list) => (list?.length ? list.map((link, i) => [i > 0 && ", ", h("a", { key: link.ID, href: app.link("access", to, link.ID) }, link.Name || link.ID)]) : "");
+  const links = (to, list) => (list?.length ? list.map((link, i) => [i > 0 && ", ", h("a", { key: link.ID, href: app.link("access", to, link.ID) }, linkName(row, link))]) : "");
   return [
-    facts([["ID", row.AccessorID ?? row.ID], ["Description", row.Description], ["Roles", links("roles", row.Roles)], ["Policies", links("policies", row.Policies)],
+    facts([["ID", row.AccessorID ?? row.ID], ["Name", isHostPolicy(row) ? row.Name : ""], ["Description", row.Description], ["Roles", links("roles", row.Roles)], ["Policies", links("policies", row.Policies)],
       ["Identities", identities(row).join("; ")], ["Datacenters", row.Local ? "only this one" : (row.Datacenters ?? []).join(", ")],
       ["Created", row.CreateTime && time(row.CreateTime)], ["Expires", row.ExpirationTime && time(row.ExpirationTime, "until")]]),
     kind === "policies" && [h("h2", null, "Rules"), h("pre", { class: "records" }, row.Rules || "none")],
     kind === "tokens" && [h("h2", null, "Rules of all policies"),
-      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", { key: p.ID }, p.Name), h("pre", { key: p.ID, class: "records" }, p.Rules || "none")]),
+      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", { key: p.ID }, policyName(p)), h("pre", { key: p.ID, class: "records" }, p.Rules || "none")]),
       !row.ExpandedPolicies?.length && h("p", { class: "empty" }, `None. The default policy (${row.AgentACLDefaultPolicy}) applies.`)],
   ];
 }
