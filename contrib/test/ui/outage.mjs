@@ -19,6 +19,7 @@ const peer = (view, name) => view.getByRole("table", { name: "Raft peers" }).loc
 
 export const steps = {
   async "a node whose agent reaches no server is marked"({ view, cluster }) {
+    await cluster[0].awaitLeader();
     await view.route("**/v1/health/not-reporting*", (route) => route.fulfill({ json: ["client"] }));
     await visit(view, cluster[0].base, "#/nodes?failing=1");
     await shows(view.locator("tr[data-key=client]"), /not reporting/);
