@@ -90,9 +90,10 @@ func callService(h *host, n int) bool {
 	return err == nil && strings.Contains(string(reply), " 200 ")
 }
 
-// listKeys lists the locks at the host's own agent, which has to ask a server.
-func listKeys(h *host, _ int) bool {
-	_, err := callWithin[[]string](5*second, h, http.MethodGet, "/v1/kv/lock/?keys", "")
+// readKeys reads one key and a list of keys in turn. A client asks the leader for the first, and any server for the second.
+func readKeys(h *host, n int) bool {
+	path := []string{"/v1/kv/lock/" + h.name, "/v1/kv/lock/?keys"}[n%2]
+	_, err := callWithin[any](5*second, h, http.MethodGet, path, "")
 	return err == nil
 }
 

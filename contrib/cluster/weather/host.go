@@ -150,7 +150,13 @@ func addressQuery(service string, id uint16) []byte {
 	name := dnsmessage.MustNewName(service + ".service.consul.")
 	question := dnsmessage.Question{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}
 
-	query, _ := (&dnsmessage.Message{Header: dnsmessage.Header{ID: id}, Questions: []dnsmessage.Question{question}}).Pack() // it is valid
+	// Without EDNS, Consul answers with only three addresses.
+	edns := dnsmessage.Resource{Body: &dnsmessage.OPTResource{}}
+	_ = edns.Header.SetEDNS0(1232, dnsmessage.RCodeSuccess, false) // never fails
+
+	m := dnsmessage.Message{Header: dnsmessage.Header{ID: id}, Questions: []dnsmessage.Question{question}}
+	m.Additionals = []dnsmessage.Resource{edns}
+	query, _ := m.Pack() // it is valid
 	return query
 }
 

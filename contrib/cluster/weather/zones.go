@@ -61,7 +61,7 @@ func incidents() []incident {
 		{name: "a zone loses power", leader: "a", limit: 3, request: callService, fault: func(c *cluster) {
 			c.vanish(c.zone("b")...)
 		}},
-		{name: "lists of keys, while a zone's server is cut off and the leader stalls", leader: "c", limit: 3, request: listKeys, fault: leaderStalls},
+		{name: "keys: a zone's server is cut off, and the leader stalls", leader: "c", limit: 3, request: readKeys, fault: leaderStalls},
 	}
 }
 
