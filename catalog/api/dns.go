@@ -145,6 +145,8 @@ type ExplainedInstance struct {
 	Checks   []ExplainedCheck
 	// Late says that one of its checks is late. If that takes the instance out, Verdict is "late".
 	Late bool `json:",omitempty"`
+	// OutOfReach says that the asked agent cannot reach its host. If that takes the instance out, Verdict is "out-of-reach".
+	OutOfReach bool `json:",omitempty"`
 	// Datacenter is set if the name covers several datacenters.
 	Datacenter string `json:",omitempty"`
 	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.

@@ -334,6 +334,20 @@ groups:
           description: "muster members lists them. Remove one that is gone for good: muster force-leave NODE"
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musteragentfailed"
 
+      - alert: MusterHostsOutOfReach
+        # muster_leader_known supplies the datacenter. The range covers the gaps in which a lossy link looks clean.
+        # Without a leader, dead hosts stay in the catalog and look the same.
+        expr: >-
+          count by (job, cluster, datacenter)
+          (muster_leader_known and on (job, cluster, instance) max_over_time(muster_dns_hosts_out_of_reach[2m]) > 0)
+          unless on (job, cluster, datacenter) ALERTS{alertname="MusterNoLeader"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.datacenter }}: {{ $value }} agents cannot reach hosts that are alive"
+          description: "The network is broken between some hosts. muster doctor on such an agent names them."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterhostsoutofreach"
+
       - alert: MusterStale
         # Without a leader every agent is stale, and MusterNoLeader says that once.
         expr: >-

@@ -590,3 +590,26 @@ tests:
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="MusterNoLeader", alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: two agents miss hosts in dc1, one of them on and off; dc2 has a short fault
+    interval: 1m
+    input_series:
+      - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x15'}
+      - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc1"}', values: '1x15'}
+      - {series: 'muster_leader_known{job="muster", instance="c", datacenter="dc1"}', values: '1x15'}
+      - {series: 'muster_leader_known{job="muster", instance="d", datacenter="dc2"}', values: '1x15'}
+      - {series: 'muster_dns_hosts_out_of_reach{job="muster", instance="a"}', values: '3x8 0x6'}
+      - {series: 'muster_dns_hosts_out_of_reach{job="muster", instance="b"}', values: '1 0 1 0 1 0 1 0x8'}
+      - {series: 'muster_dns_hosts_out_of_reach{job="muster", instance="c"}', values: '0x15'}
+      - {series: 'muster_dns_hosts_out_of_reach{job="muster", instance="d"}', values: '3 3 0x13'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MusterHostsOutOfReach}
+      - eval_time: 6m
+        alertname: MusterHostsOutOfReach
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, datacenter: dc1}
+            exp_annotations:
+              summary: "dc1: 2 agents cannot reach hosts that are alive"
+              description: "The network is broken between some hosts. muster doctor on such an agent names them."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterhostsoutofreach"
+      - {eval_time: 12m, alertname: MusterHostsOutOfReach}

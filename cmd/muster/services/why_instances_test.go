@@ -52,3 +52,14 @@ db on n1: the check of the tag "primary" is passing
 		t.Errorf("got:%s\nwant:%s", &out, want)
 	}
 }
+
+func TestWhyNamesAHostOutOfReach(t *testing.T) {
+	for name, c := range map[string]api.ExplainedInstance{
+		"it is left out": {OutOfReach: true, Why: "cannot reach its host"},
+		"it stays":       {OutOfReach: true, Why: "cannot reach its host", In: true},
+	} {
+		if got := whyText(&c); got != c.Why {
+			t.Errorf("%s: the column has %q, want %q", name, got, c.Why)
+		}
+	}
+}

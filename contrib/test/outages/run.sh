@@ -3,7 +3,7 @@
 # to the unchanged rules, for as long as such events last.
 # Usage: contrib/test/outages/run.sh [MUSTER-BINARY]
 . "$(dirname "$0")/../lib.sh"
-require promtool:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 python3:python3
+require promtool:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 nft:nftables python3:python3
 setup "$@"
 isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
@@ -35,7 +35,8 @@ agent() {
   start_agent "n$1" "$net.$1" -config-file "$tmp/agent.json" -retry-join "$net.1" -retry-join "$net.2" "${@:2}"
   pid[$1]=$!
 }
-for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3; done
+echo '{"dns_config": {"prefer_reachable": true}}' >"$tmp/reachable.json"
+for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3 -config-file "$tmp/reachable.json"; done
 agent 4
 answers muster 1 2 3 4
 await 60 'all servers vote' leader_exports 'autopilot_failure_tolerance 1'
@@ -92,6 +93,25 @@ answers web 3 4
 save unprobed
 mv "$tmp/unprobed" "$tmp/scrapes/unprobed/n4"
 
+# The server 3 cannot reach the client's gossip port, and the others still do by UDP. The rules need a namespace of their own.
+if [ -n "$isolated" ]; then
+  nft -f - <<EOF
+table ip outages {
+  chain input {
+    type filter hook input priority 0
+    ip saddr $net.3 ip daddr $net.4 udp dport 8301 drop
+    ip daddr $net.4 tcp dport 8301 drop
+  }
+}
+EOF
+  await 60 'the server misses the client' exports 3 'dns_hosts_out_of_reach 1'
+  is "$net.3" dig_at "$net.3" web.service.consul
+  save broken-link
+  nft delete table ip outages
+  answers web 3 4
+  await 60 'the server reaches the client' exports 3 'dns_hosts_out_of_reach 0'
+fi
+
 muster 4 drain -stay -wait 0s
 put 4 check/fail/service:db
 put 4 check/fail/_service_tag:db:primary
@@ -147,6 +167,13 @@ fires 'a host never returns' 'drained:15 client-off:2400' MusterDown MusterAgent
 fires 'the quorum is lost' 'no-quorum:600' MusterNoLeader MusterDown MusterAgentFailed
 fires 'the last server dies too' 'no-quorum:60 all-dead:900' MusterNoLeader MusterDown
 fires 'the servers return' 'no-quorum:60 all-dead:120 healthy:30' -MusterNoLeader -MusterDown
+
+if [ -n "$isolated" ]; then
+  fires 'a link stays broken' 'broken-link:420' MusterHostsOutOfReach
+  fires 'a link is broken for a minute' 'broken-link:60 healthy:600'
+else
+  skip 'a broken link needs a network namespace'
+fi
 
 step 'harmless events'
 fires 'a rolling deployment' "$(repeat 20 'one-dead:45 healthy:15') healthy:900"

@@ -96,6 +96,7 @@ var allChecks = []check{
 	{name: "names", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkNames},
 	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer, needsServers}, diagnose: checkQuorum},
 	{name: "members", needs: []precondition{needsAgent, needsAddress}, diagnose: checkMembers},
+	{name: "reach", diagnose: checkReach},
 	{name: "histories", needs: []precondition{needsAgent, needsAddress}, diagnose: checkLineages},
 	{name: "copies", needs: []precondition{needsAgent}, diagnose: checkCopies},
 	{name: "datacenters", needs: []precondition{needsAgent, needsAddress}, diagnose: checkDatacenters},

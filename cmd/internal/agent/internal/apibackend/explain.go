@@ -120,7 +120,7 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Datacenter: c.Datacenter, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
-		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late,
+		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late, OutOfReach: c.OutOfReach,
 	}
 	switch {
 	case c.Health == health.Deregistered:
@@ -131,6 +131,8 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
 	}
 	switch {
+	case c.OutOfReach && out.In:
+		out.Why = "this agent cannot reach its host, but no others can take its place"
 	case c.Late && out.In:
 		out.Why = health.WorstCause(c.Checks).Describe() + ", but too few others are known to do better"
 	case out.Verdict == string(health.Overdue):
