@@ -15,6 +15,8 @@ const (
 	calmInterval = time.Second
 	// roundInterval is the time between two rounds otherwise.
 	roundInterval = 250 * time.Millisecond
+	// leeway lets a round take what is almost due. Rounds follow the agent's beat, so one that starts late is closer to the next.
+	leeway = roundInterval / 2
 	// roundSize limits the attempts of each kind in a round: for newcomers, for suspects, and for the hosts in turn.
 	roundSize = 16
 	// maxSkipped limits the hosts without a service that one round passes over.
@@ -144,7 +146,7 @@ func (s *schedule) round(now time.Time) []attempt {
 	var attempts []attempt
 	add := func(h *host, withoutPing bool) {
 		if !slices.ContainsFunc(attempts, func(a attempt) bool { return a.peer == h.peer }) {
-			h.due = now.Add(s.gap())
+			h.due = now.Add(s.gap() - leeway)
 			attempts = append(attempts, attempt{peer: h.peer, withoutPing: withoutPing})
 		}
 	}
@@ -180,7 +182,7 @@ func (s *schedule) takeTurns(now time.Time) (taken []*host) {
 	case now.Before(s.nextTurn):
 		return nil
 	}
-	s.nextTurn = now.Add(calmInterval)
+	s.nextTurn = now.Add(calmInterval - leeway)
 
 	for range min(len(s.turns), wanted+maxSkipped) {
 		h := s.turns[0]

@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/owndelay"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
@@ -35,7 +36,7 @@ type Gossip interface {
 	Knock(at netip.AddrPort) (answered bool, err error)
 }
 
-// Config configures a Tracker. All fields but OwnDelay are required.
+// Config configures a Tracker. All fields but OwnDelay and Beat are required.
 type Config struct {
 	Node string // this agent's name
 	// Enabled reports whether the tracker is on, and returns a channel that is closed when that may have changed.
@@ -43,6 +44,7 @@ type Config struct {
 	Gossip   Gossip
 	Snapshot func() *state.Snapshot
 	OwnDelay *owndelay.Meter
+	Beat     *wait.Beat
 	Logger   *slog.Logger
 }
 
@@ -127,12 +129,13 @@ func (t *Tracker) track(ctx context.Context, reloaded <-chan struct{}, attempts 
 			// Each new set empties the answer caches. A large pool finds new hosts in every round for a minute or more.
 			if s.outChanged && !lastRound.Before(nextPublication) {
 				t.publish(s)
-				nextPublication = lastRound.Add(s.gap())
+				nextPublication = lastRound.Add(s.gap() - leeway)
 			}
 			t.log.report(t.OutOfReach())
 		}
 
-		timer.Reset(time.Until(lastRound.Add(s.interval())))
+		interval := s.interval()
+		timer.Reset(time.Until(t.cfg.Beat.Last(lastRound, interval).Add(interval)))
 	}
 }
 

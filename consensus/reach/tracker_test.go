@@ -20,6 +20,7 @@ import (
 	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/owndelay/delaytest"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
@@ -62,7 +63,7 @@ func (l *lines) get() []string {
 func startObserver(t *testing.T, pool Gossip) *observer {
 	o := &observer{t: t, rows: state.New(), delay: delaytest.Start(t)}
 	o.Tracker = NewTracker(Config{
-		Node: "me", Gossip: pool, Snapshot: o.rows.Snapshot, OwnDelay: o.delay.Meter,
+		Node: "me", Gossip: pool, Snapshot: o.rows.Snapshot, OwnDelay: o.delay.Meter, Beat: wait.NewBeat(),
 		Logger: slog.New(slog.NewTextHandler(&o.log, nil)),
 		Enabled: func() (bool, <-chan struct{}) {
 			changed := o.reloaded.Changed()

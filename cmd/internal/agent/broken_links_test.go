@@ -97,7 +97,7 @@ func TestPreferReachableFollowsAReload(t *testing.T) {
 		near.logged("this agent cannot reach some hosts", "hosts=c2")
 		near.shows("/metrics", 200, "muster_dns_hosts_out_of_reach 1")
 		near.shows("/v1/agent/self", 200, `"out_of_reach_hosts":"c2"`)
-		near.shows("/v1/agent/dns/explain?name="+web, 200, `"OutOfReach":true`)
+		near.shows("/v1/dns/explain?name="+web, 200, `"OutOfReach":true`)
 		near.shows("/v1/health/service/web?passing", 200, far.addr())
 
 		set(false)

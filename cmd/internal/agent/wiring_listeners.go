@@ -26,7 +26,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	log := a.logs.With("component", "dns")
 	a.reach = reach.NewTracker(reach.Config{
 		Node: cfg.NodeName, Enabled: a.prefersReachable, Gossip: a.node.LAN, Snapshot: a.node.State.Snapshot,
-		OwnDelay: a.ownDelay, Logger: log,
+		OwnDelay: a.ownDelay, Beat: a.beat, Logger: log,
 	})
 	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, a.reach, log)
 	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
