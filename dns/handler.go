@@ -18,6 +18,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 	"muster/dns/balance"
 	"muster/dns/cookie"
 	"muster/dns/dnssec"
@@ -64,6 +65,9 @@ type Deps struct {
 	Recursor *metrics.Recursor
 	// Dial connects to a recursor over "udp" or "tcp". If it is nil, the system's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	// Beat times the looks at the recursors' files. It may be nil.
+	Beat *wait.Beat
 
 	// Updates forwards dynamic updates to the leader. If it is nil, they get NOTIMP.
 	Updates UpdateForwarder
@@ -131,7 +135,7 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 	}
 	h.signatures.Correction = deps.ClockCorrection
 	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
-	h.upstream = upstream.New(upstream.Config{}, upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial})
+	h.upstream = upstream.New(upstream.Config{}, upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial, Beat: deps.Beat})
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
 	if err := h.Reload(cfg); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 	"muster/metrics"
 )
 
@@ -49,6 +50,8 @@ type Deps struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Lookup finds the addresses of a host name. If it is nil, the system's resolver does.
 	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	// Beat times the looks at resolv.conf and the hosts file.
+	Beat *wait.Beat
 }
 
 // Resolver forwards questions to upstreams and caches their replies. It is safe for concurrent use.
@@ -57,6 +60,7 @@ type Resolver struct {
 	metrics *metrics.Recursor
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	beat    *wait.Beat
 
 	routes   atomic.Pointer[routes]
 	own      atomic.Pointer[[]netip.AddrPort] // where this server listens; set from Start on
@@ -84,7 +88,7 @@ type Resolver struct {
 // goroutines, which run until Close.
 func New(cfg Config, deps Deps) *Resolver {
 	r := &Resolver{
-		log: deps.Logger, metrics: deps.Metrics, dial: deps.Dial, lookup: deps.Lookup,
+		log: deps.Logger, metrics: deps.Metrics, dial: deps.Dial, lookup: deps.Lookup, beat: deps.Beat,
 		probes: newLoopProbes(), loopLog: throttle.Log{Interval: time.Minute, MaxInterval: time.Hour},
 		renewals: make(chan struct{}, maxRenewals), buffers: sync.Pool{New: func() any { return new([maxReply]byte) }},
 		stopFollowing: func() {},

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -155,7 +153,7 @@ func (r *Resolver) reload(cfg Config) {
 		return
 	}
 	r.spawn(func() {
-		for wait.SleepOrWake(ctx, fileInterval, nil) == nil {
+		for r.beat.Tick(ctx, fileInterval) == nil {
 			known, names = r.readSources(ctx, &cfg, known), r.readHosts(cfg.HostsFile, names, hostsSettleTime)
 			r.install(ctx, cfg, known, names)
 		}
