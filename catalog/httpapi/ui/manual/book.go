@@ -61,7 +61,9 @@ func (b *book) addPage(files fs.FS, name string) error {
 	}
 
 	for _, s := range p.sections[1:] {
-		b.chapters = append(b.chapters, chapter{Title: s.Heading, Links: s.links})
+		if len(s.links) > 0 { // a section of plain text is no chapter
+			b.chapters = append(b.chapters, chapter{Title: s.Heading, Links: s.links})
+		}
 	}
 	return nil
 }
