@@ -59,7 +59,7 @@ var uses = []choice{
 	{5, nil, (*drawer).lock},
 	{4, nil, (*drawer).failOver},
 	{1, twoClients, (*drawer).contest},
-	{1, twoClients, (*drawer).split},
+	{2, func(s Setup) bool { return s.Clients >= 3 }, (*drawer).split},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "typo", Value: one(d, "stop", "kill")}) }},
