@@ -95,10 +95,14 @@ func (c *cluster) start(o *options, dir string, l layout) (err error) {
 	c.awaitComplete()
 	for _, h := range c.clients {
 		c.await("a lock", func() bool {
-			session, err := call[struct{ ID string }](h, http.MethodPut, "/v1/session/create", "")
-			h.session = session.ID
+			if h.session == "" { // an attempt that has timed out may hold the lock, and a new session would never get it
+				session, _ := call[struct{ ID string }](h, http.MethodPut, "/v1/session/create", "")
+				h.session = session.ID
+				return false
+			}
+
 			held, _ := call[bool](h, http.MethodPut, "/v1/kv/lock/"+h.name+"?acquire="+h.session, "")
-			return err == nil && held
+			return held
 		})
 	}
 	c.await("all members to know each other", func() bool {
