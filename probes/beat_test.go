@@ -3,8 +3,6 @@ package probes
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/netip"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -58,7 +56,7 @@ func TestBatchedProbesKeepTheirPace(t *testing.T) {
 	}
 }
 
-// startLog is a probe that dials its target, and notes when. Every target listens.
+// startLog is a probe that notes when it runs.
 type startLog struct {
 	status catalog.Status
 
@@ -66,9 +64,7 @@ type startLog struct {
 	starts map[string][]time.Time // by check
 }
 
-func (l *startLog) probe(ctx context.Context, def *catalog.CheckDefinition) Result {
-	watchOf(ctx).dialing(def.TCP)
-
+func (l *startLog) probe(_ context.Context, def *catalog.CheckDefinition) Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.starts[def.ID] = append(l.starts[def.ID], time.Now())
@@ -76,69 +72,50 @@ func (l *startLog) probe(ctx context.Context, def *catalog.CheckDefinition) Resu
 	return Result{Status: l.status}
 }
 
-func (*startLog) lookup(_ []netip.AddrPort, ids []socketID) error {
-	for i := range ids {
-		ids[i] = 1
-	}
-	return nil
-}
-
-func (*startLog) close() {}
-
-func TestWhichProbesMeetAtTheSecond(t *testing.T) {
-	ownPort := func(i int) string { return fmt.Sprint("127.0.0.1:", 9000+i) }
-
+// In each case, the checks begin 100, 200, 300 ms and so on into a second.
+func TestAFewChecksTakeABeatEach(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		checks   int
-		target   func(int) string
 		interval time.Duration
 		status   catalog.Status
-		meet     bool
+		want     []int64 // for each check, the millisecond of the second at which it is probed in the end
 	}{
-		{"a few services", 5, ownPort, time.Second, catalog.Passing, true},
-		{"at a long interval", 5, ownPort, 10 * time.Second, catalog.Passing, true},
-		{"many services", fewTargets + 1, ownPort, time.Second, catalog.Passing, false},
-		{"checks of one backend", 5, func(int) string { return ownPort(0) }, time.Second, catalog.Passing, false},
-		{"targets on other hosts", 5, func(i int) string { return fmt.Sprint("192.0.2.9:", 9000+i) }, time.Second, catalog.Passing, false},
-		{"checks that do not pass", 5, ownPort, time.Second, catalog.Warning, false},
+		{"five checks", time.Second, catalog.Passing, []int64{0, 200, 400, 600, 800}},
+		{"at a long interval", 10 * time.Second, catalog.Passing, []int64{0, 200, 400, 600, 800}},
+		{"more checks stay apart as they are", time.Second, catalog.Passing, []int64{100, 200, 300, 400, 500, 600}},
+		{"so do checks that do not pass", time.Second, catalog.Warning, []int64{100, 200, 300}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				origin := time.Now()
 				log := &startLog{status: c.status, starts: map[string][]time.Time{}}
-				r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.Beat, cfg.MaxInitialDelay = wait.NewBeat(), 1 })
-				r.listeners = newListenerPoller(log, r.cfg.Logger)
-				r.listeners.addresses = func() ([]net.Addr, error) { return nil, nil }
-				r.stubProbe(log.probe)
+				r := newRunner(t, &recorder{}, nil, func(cfg *Config) {
+					cfg.Beat = wait.NewBeat()
+					cfg.MaxInitialDelay = 1
+				})
+				r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
+					defer time.Sleep(700 * time.Millisecond) // until all checks exist
+					return log.probe(ctx, def)
+				})
 
-				// Each check starts 60 ms after the one before, and none in the first slot of the second.
-				advance(2 * slot)
-				for i := range c.checks {
-					def := tcpCheck(fmt.Sprint(i), c.interval)
-					def.TCP = c.target(i)
-					r.Change([]catalog.CheckDefinition{def}, nil, nil)
-					advance(60 * time.Millisecond)
+				for i := range c.want {
+					advance(slot)
+					r.Change([]catalog.CheckDefinition{tcpCheck(fmt.Sprint(i), c.interval)}, nil, nil)
 				}
 				advance(20 * c.interval)
+				r.Close()
 
-				log.mu.Lock()
-				defer log.mu.Unlock()
-
-				atTheSecond := 0
-				for id, starts := range log.starts {
-					if starts[len(starts)-1].Sub(origin)%time.Second == 0 {
-						atTheSecond++
+				for i, want := range c.want {
+					starts := log.starts[fmt.Sprint(i)]
+					if got := starts[len(starts)-1].Sub(origin).Milliseconds() % 1000; got != want {
+						t.Errorf("check %d is probed %d ms into the second, want %d", i, got, want)
 					}
-					for i := 1; i < len(starts); i++ {
-						if gap := starts[i].Sub(starts[i-1]); gap < c.interval*9/10-slot/2 || gap > c.interval+slot/2 {
-							t.Errorf("two probes of check %s are %v apart", id, gap)
+
+					for n := 1; n < len(starts); n++ {
+						if gap := starts[n].Sub(starts[n-1]); gap < c.interval*9/10 || gap > c.interval {
+							t.Errorf("two probes of check %d are %v apart", i, gap)
 						}
 					}
-				}
-
-				if met := atTheSecond == c.checks; met != c.meet || (!met && atTheSecond > 1) {
-					t.Errorf("%d of %d checks are probed at the second, want them to meet: %t", atTheSecond, c.checks, c.meet)
 				}
 			})
 		})

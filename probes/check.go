@@ -29,7 +29,8 @@ type check struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	place      batchPlace
-	edited     bool // it replaced a check with the same ID
+	ownBeat    atomic.Int64 // its place in the second, while the Runner has few checks
+	edited     bool         // it replaced a check with the same ID
 	// resend asks a check that reports only changes to report its status again.
 	resend       chan struct{}
 	waker        *waker         // used by periodic checks only

@@ -314,23 +314,6 @@ func (w *listenerWatch) seesClosed() bool {
 	return w.state() == catalog.ListenerClosed
 }
 
-// isAloneAmong reports whether the check's target is on this host, is one of at most n, and has no other check.
-func (w *listenerWatch) isAloneAmong(n int) bool {
-	if w == nil {
-		return false
-	}
-
-	w.poller.mu.Lock()
-	defer w.poller.mu.Unlock()
-
-	for at := range w.dialed {
-		if len(w.poller.targets[at].watches) > 1 {
-			return false
-		}
-	}
-	return len(w.dialed) > 0 && len(w.poller.targets) <= n
-}
-
 // refresh looks the watched sockets up between two polls. The caller holds poller.mu.
 func (w *listenerWatch) refresh() {
 	if len(w.dialed) > 0 {

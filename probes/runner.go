@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -91,6 +92,7 @@ type Runner struct {
 	held       *connBudget
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
+	fewChecks  atomic.Bool // each check has a beat of its own
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // counts the goroutines of checks
@@ -196,6 +198,7 @@ func (r *Runner) change(defs []catalog.CheckDefinition, last map[string]catalog.
 		}
 		r.checks[def.ID], started = c, append(started, c)
 	}
+	r.assignBeats()
 	for i, c := range started {
 		c.place = batchPlace{index: i, size: len(started)}
 		r.wg.Go(func() { r.kinds[c.def.Kind()](c.ctx, c) })
