@@ -94,8 +94,9 @@ set -- agent "$@"
 # A script check can leave orphans, as a pipeline or BusyBox's timeout does. They become children of process 1, and stay
 # zombies unless it waits for them. With "--init" or a shared PID namespace, another program is process 1 and does that.
 # The agent knows tini by its name: below another init, it would take each restart of the container for a reboot.
+# Sockets that Podman passes in are for process 1 only, so the agent must then be that process.
 init=''
-if [ $$ = 1 ] && command -v tini >/dev/null; then init='tini --'; fi
+if [ $$ = 1 ] && [ -z "${LISTEN_FDS-}" ] && command -v tini >/dev/null; then init='tini --'; fi
 
 # A user other than root gets the container's capability for ports below 1024 only through capsh. Root has it already.
 capsh='/usr/local/libexec/capsh --caps=cap_net_bind_service=eip --addamb=cap_net_bind_service'
