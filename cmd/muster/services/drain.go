@@ -120,9 +120,13 @@ func (s *commandSet) startDrain(c *cli.Context, agent *client.Client) (time.Dura
 	id := c.String("service")
 
 	var warnings []string
+	var err error
 	if wanted := c.Int("min-others"); wanted == 0 {
-		warnings = lastInstanceWarnings(c.Context, agent, id)
-	} else if err := requireOthers(c.Context, agent, id, wanted); err != nil {
+		warnings, err = lastInstanceWarnings(c.Context, agent, id)
+	} else {
+		err = requireOthers(c.Context, agent, id, wanted)
+	}
+	if err != nil {
 		return 0, fmt.Errorf("nothing is drained: %w", err)
 	}
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http/httptrace"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -21,24 +21,34 @@ import (
 // lastInstanceTimeout limits the lookup for the warning. An agent answers within milliseconds, from its memory.
 const lastInstanceTimeout = time.Second
 
-// withLastInstanceTimeout starts that time when the connection is open. On a busy host, opening it can take longer,
-// because the command checks who listens. The change needs the same connection, so that is no delay.
-func withLastInstanceTimeout(parent context.Context) (context.Context, func()) {
+// withLastInstanceTimeout starts that time when the connection is open, and then sets connected. On a busy host, opening
+// it can take longer, because the command checks who listens. The change needs the same connection, so that is no delay.
+func withLastInstanceTimeout(parent context.Context, connected *atomic.Bool) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	expire := func() { cancel(fmt.Errorf("no answer within %v", lastInstanceTimeout)) }
-	start := sync.OnceFunc(func() { time.AfterFunc(lastInstanceTimeout, expire) })
 
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start() }}
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		if !connected.Swap(true) {
+			time.AfterFunc(lastInstanceTimeout, expire)
+		}
+	}}
 	return httptrace.WithClientTrace(ctx, trace), func() { cancel(nil) }
 }
 
 // lastInstanceWarnings says which services lose their last instance if one of the agent goes into maintenance, or its
 // node for an empty ID. It must run before that: afterwards, the instance looks like one that was out already.
-func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) (warnings []string) {
-	ctx, cancel := withLastInstanceTimeout(ctx)
+//
+// It fails only if it gets no connection. The change would wait just as long for one, and double the time to the error.
+func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) (warnings []string, err error) {
+	var connected atomic.Bool
+	ctx, cancel := withLastInstanceTimeout(ctx, &connected)
 	defer cancel()
 
 	remainders, doubt := remaindersOf(ctx, agent, id)
+	if isUnusual(doubt) && !connected.Load() {
+		return nil, doubt
+	}
+
 	for _, r := range remainders {
 		if r.inDNS && r.healthy+r.reserve == 0 {
 			warnings = append(warnings, fmt.Sprintf("this takes the last instance of %q out of DNS: no other is healthy", r.service))
@@ -51,7 +61,7 @@ func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) 
 	if isUnusual(doubt) {
 		warnings = append(warnings, fmt.Sprintf("cannot tell whether this takes a service's last instance out of DNS: %v", doubt))
 	}
-	return warnings
+	return warnings, nil
 }
 
 // isUnusual reports whether a doubt is worth a warning. A deployment's token may read nothing but its service, and an

@@ -1,13 +1,17 @@
 package services
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"muster/catalog/client"
 	"muster/cmd/muster/console/consoletest"
 )
 
@@ -150,5 +154,21 @@ func TestMaintenanceOutlastsALookupThatHangs(t *testing.T) {
 	stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": agent.URL}, "maint", "-enable")
 	if code != 0 || stdout != "Node maintenance is now enabled\n" || !strings.Contains(stderr, "no answer within 1s") {
 		t.Errorf("exit code %d, %q and %q; want maintenance with a warning", code, stdout, stderr)
+	}
+}
+
+func TestAnAgentOutOfReachIsDialledOnce(t *testing.T) {
+	dials := 0
+	agent, err := client.New(client.Config{Addr: "192.0.2.1:8500", Dial: func(context.Context, *net.Dialer, string, string) (net.Conn, error) {
+		dials++
+		return nil, os.ErrDeadlineExceeded
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	warnings, err := lastInstanceWarnings(t.Context(), agent, "web1")
+	if err == nil || len(warnings) > 0 || dials != 1 {
+		t.Errorf("after %d dials: the warnings %q and the error %v; want only an error, which ends the command", dials, warnings, err)
 	}
 }

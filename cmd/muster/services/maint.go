@@ -80,7 +80,10 @@ func (s *commandSet) maint(c *cli.Context) error {
 
 	var warnings []string
 	if enable {
-		warnings = lastInstanceWarnings(c.Context, agent, service)
+		warnings, err = lastInstanceWarnings(c.Context, agent, service)
+		if err != nil {
+			return err
+		}
 	}
 	if err := agent.SetMaintenance(c.Context, service, enable, c.String("reason"), c.Duration("for")); err != nil {
 		return err
