@@ -48,6 +48,9 @@ func (b *builder) resolveSignedFrom(q resolve.Question, view resolve.View) (a re
 	if len(due.sets) > 0 {
 		b.h.fetcher.later(due)
 	}
+	if b.h.fetcher != nil {
+		b.h.fetcher.wholeAnswer(b.set, signed, view) // only to have its signatures at hand
+	}
 	if hasType(a.Answer, dns.TypeSOA) {
 		b.deps.PerReply = true // the signature covers the serial, which changes without a watch firing
 	}

@@ -36,6 +36,8 @@ var (
 const (
 	// signingWait limits how long a query waits for servers.
 	signingWait = 2 * time.Second
+	// silentFeed is the age of the copy from which two heartbeats of the server are missing.
+	silentFeed = time.Second
 	// maxQueued limits the requests that wait for the background.
 	maxQueued = 256
 	// saveEvery is how often new signatures are saved, and how soon new keys or settings are noticed.
@@ -83,9 +85,19 @@ func (f *fetcher) sign(ctx context.Context, set *settings, q resolve.Question, v
 	for attempt := 0; ; attempt++ {
 		plain := set.resolver.Resolve(q, view, f.rng)
 		a, missing, err := f.fromCache(set, q, view, plain)
-		if err != nil || len(missing.sets) == 0 {
+		if err != nil {
 			return a, err
 		}
+
+		whole, hasWhole := f.wholeAnswer(set, q, view)
+		if len(missing.sets) == 0 {
+			return a, nil
+		}
+		if hasWhole && view.Age > silentFeed { // the servers are probably out of reach too, and the query would wait for them
+			f.later(missing)
+			return whole, nil
+		}
+
 		known, justNow := f.refusals.has(missing.sets)
 		var theirs *dns.Msg
 		failure := errNotConfirmed
@@ -116,6 +128,22 @@ func (f *fetcher) sign(ctx context.Context, set *settings, q resolve.Question, v
 		}
 		return a, failure
 	}
+}
+
+// wholeAnswer returns the signed answer that includes the hosts out of reach, if there are any and its signatures are
+// cached. Otherwise it asks for them in the background. A broken link may cut this agent off from the servers next, and
+// that answer is then the only one that it can still sign.
+func (f *fetcher) wholeAnswer(set *settings, q resolve.Question, view resolve.View) (_ resolve.Answer, signed bool) {
+	if view.OutOfReach == nil {
+		return resolve.Answer{}, false
+	}
+
+	view.OutOfReach = nil
+	a, missing, err := f.fromCache(set, q, view, set.resolver.Resolve(q, view, f.rng))
+	if len(missing.sets) > 0 {
+		f.later(missing)
+	}
+	return a, err == nil && len(missing.sets) == 0
 }
 
 // fromCache adds the cached signatures to an answer, and returns the RRsets that have none. It queues the renewal of

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -84,6 +85,54 @@ func TestSignedAnswersWithHostsOutOfReach(t *testing.T) {
 				plain := dnstest.Exchange(client, dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 1232), false)
 				if got := len(unpack(t, plain).Answer); got != tc.withoutSigning {
 					t.Errorf("a query without DO gets %d addresses, want %d", got, tc.withoutSigning)
+				}
+			})
+		})
+	}
+}
+
+// The client has never signed the whole answer for a caller. A first broken link hides a host, and a second the servers.
+func TestAClientKeepsTheSignatureOfTheWholeAnswerAtHand(t *testing.T) {
+	for _, tc := range []struct {
+		name       string
+		serverGone bool
+		feedAge    time.Duration
+	}{
+		{"the request for a signature fails", true, 0},
+		{"the feed is silent, so the query does not wait for a server", false, 2 * time.Second},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rows := dnstest.Catalog(t, signedCatalog)
+				server := &signingServer{keys: newSigning(t)}
+				atServer := newAgentSource(rows)
+				atServer.signing = server.keys
+				server.Handler = dnstest.NewHandler(t, atServer, preferReachable)
+
+				cfg := resolve.DefaultConfig()
+				preferReachable(&cfg)
+				deps := dnstest.NewDeps()
+				deps.Servers = server
+				atClient := newAgentSource(rows)
+				atClient.signing = server.keys
+				atClient.outOfReach = &nodeList{"Web1"}
+				client, err := dns.NewHandler(cfg, atClient, deps)
+				if err != nil {
+					t.Fatal(err)
+				}
+				go client.KeepSignatures(t.Context())
+
+				query := signedQuery(t, "web.service.consul.", mdns.TypeA)
+				if got := signedAddresses(t, server.keys, dnstest.Exchange(client, query, false)); got != 1 {
+					t.Errorf("with a server, the answer has %d addresses, want 1", got)
+				}
+				synctest.Wait()
+
+				atClient.outOfReach = &nodeList{"n1"}
+				atClient.age = tc.feedAge
+				server.gone.Store(tc.serverGone)
+				if got := signedAddresses(t, server.keys, dnstest.Exchange(client, query, false)); got != 2 {
+					t.Errorf("without a server, the answer has %d addresses, want both", got)
 				}
 			})
 		})
