@@ -368,8 +368,8 @@ const (
 	// TagSynced is "1" if the catalog has the agent's current services. The leader waits for it before it trusts the
 	// rows of an agent that comes back.
 	TagSynced = "synced"
-	// TagNoServer is "1" if a client has reached no server for [liveness.NoServerTime], or a server is cut off from the
-	// leader for that long. Its services in the catalog may be outdated.
+	// TagNoServer is "1" if the client has reached no server for [liveness.NoServerTime]. Its services in the catalog may be
+	// outdated.
 	TagNoServer = "no-server"
 	// TagLineage identifies a server's data: the lineage, a dot, and the snapshot's MixTag or "withdrawn". A server
 	// whose data differs from that of its datacenter gets no requests and is not added to raft.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"muster/consensus/leader"
 )
 
 func TestServerSaysThatItIsCutOff(t *testing.T) {
@@ -22,6 +24,9 @@ func TestServerSaysThatItIsCutOff(t *testing.T) {
 		t.cut(func(from, to string) bool { return bothServers(from, to) && (from == "s1") != (to == "s1") })
 		time.Sleep(15 * time.Second)
 		requireCutOff("while s1 has lost its peers", c.by["s1"].raftAddr().String())
+		if m, _ := client.node.LAN.Member("s1"); m.Tags[leader.TagNoServer] != "" {
+			t.Error("s1 says that it has no server, for which a leader takes the exclusive tags from its instances")
+		}
 
 		t.cut(bothServers)
 		time.Sleep(15 * time.Second)

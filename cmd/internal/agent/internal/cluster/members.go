@@ -79,7 +79,7 @@ func (n *Node) ServerAddrs() []string {
 // CutOffServers returns the RPC addresses of the local servers which say that they do not reach the leader.
 func (n *Node) CutOffServers() (ports []string) {
 	for _, m := range n.LAN.Servers() {
-		if isAlive(m) && m.Tags[leader.TagNoServer] == "1" {
+		if isAlive(m) && m.Tags[tagNoLeader] == "1" {
 			ports = append(ports, m.RPC.String())
 		}
 	}

@@ -61,9 +61,11 @@ type Role interface {
 	stepDown(context.Context) error
 	// addTags adds the role's gossip tags.
 	addTags(*Self, map[string]string)
-	// missesServers reports whether this agent must say that it has lost the servers.
+	// missesServers reports whether a client must say that it has no server.
 	missesServers(lan *gossip.Pool) bool
-	// tagsExpiry says when these two may give another result.
+	// missesLeader reports whether a server must say that it is cut off from the leader.
+	missesLeader(lan *gossip.Pool) bool
+	// tagsExpiry says when these three may give another result.
 	tagsExpiry(*Node) expiry
 }
 
@@ -165,9 +167,11 @@ func (s *Server) addDevTags(t map[string]string) {
 	}
 }
 
-// missesServers is true for a server that is cut off from its peers: it has no leader, and yet a leader keeps asking for
+func (s *Server) missesServers(*gossip.Pool) bool { return false }
+
+// missesLeader is true for a server that is cut off from its peers: it has no leader, and yet a leader keeps asking for
 // it through witnesses. In a cluster without a leader nobody asks, so no server says that it is cut off.
-func (s *Server) missesServers(lan *gossip.Pool) bool {
+func (s *Server) missesLeader(lan *gossip.Pool) bool {
 	return !s.HasLeader() && lan.ExaminedFor() >= liveness.NoServerTime
 }
 
@@ -251,6 +255,8 @@ func (c *Client) raftServers() []consensus.Server { return nil }
 func (c *Client) stepDown(context.Context) error { return nil }
 
 func (c *Client) addTags(*Self, map[string]string) {}
+
+func (c *Client) missesLeader(*gossip.Pool) bool { return false }
 
 // missesServers waits until a leader has been asking for this client. Otherwise every client would tell every other one
 // whenever the servers are away.

@@ -97,6 +97,12 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 	}
 }
 
+// tagNoLeader is "1" on a server that is cut off from the leader. Clients try it last, and nobody else reads the tag.
+//
+// It is not [leader.TagNoServer], for which every leader, also one of 0.5.0, distrusts the agent's rows. A server that has
+// lost only its link to the leader still commits them through a third. Its instances would lose their exclusive tags.
+const tagNoLeader = "no-leader"
+
 // Tags returns the tags with which this agent enters gossip.
 func (s *Self) Tags() map[string]string {
 	t := map[string]string{api.TagACL: s.Config().ACL.Mode().String()}
@@ -118,6 +124,9 @@ func (tg *Tags) current(inSync bool) map[string]string {
 	t := tg.Node.Tags()
 	if tg.Node.missesServers(tg.Node.LAN) {
 		t[leader.TagNoServer] = "1"
+	}
+	if tg.Node.missesLeader(tg.Node.LAN) {
+		t[tagNoLeader] = "1"
 	}
 	if inSync {
 		t[leader.TagSynced] = "1"
