@@ -3,9 +3,9 @@ package probes
 import (
 	"errors"
 	"io/fs"
-	"net"
-	"strings"
 	"syscall"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // isShortage reports whether a probe has failed because the agent lacks descriptors, memory or process IDs.
@@ -15,16 +15,5 @@ func isShortage(err error) bool {
 		return true
 	}
 
-	lookup, isLookup := errors.AsType[*net.DNSError](err)
-	for _, shortage := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
-		if errors.Is(err, shortage) {
-			return true
-		}
-
-		// The resolver keeps only the text of its errors.
-		if isLookup && strings.HasSuffix(lookup.Err, shortage.Error()) {
-			return true
-		}
-	}
-	return false
+	return sockets.IsShortage(err)
 }

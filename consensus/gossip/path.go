@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net/netip"
 	"syscall"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // This file tests the path to one member, without retries and without the help of others. Package reach decides.
@@ -24,14 +26,8 @@ func (p *Pool) Knock(at netip.AddrPort) (answered bool, err error) {
 	switch {
 	case err == nil, errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET):
 		return true, nil
-	case lacksResources(err):
+	case sockets.IsShortage(err):
 		return false, err
 	}
 	return false, nil
-}
-
-// lacksResources reports whether a dial has failed because this host had no descriptor or memory for it.
-func lacksResources(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
-		errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.ENOMEM)
 }
