@@ -71,7 +71,9 @@ func (b *hostBench) measureChangingCatalog(ctx context.Context) error {
 		b.table.set("  that client's memory", "", column, fmt.Sprintf("%.0f MiB", groups[column].used.Anon))
 		b.table.set("  the server's writes, in GB a day", "", column, fmt.Sprintf("%.2f", written[server].rate()*daily))
 		b.table.set("  the server's peak memory", "", column, fmt.Sprintf("%d MiB", serverUsage.peak>>10))
-		b.table.set("  data directory: client; server", "", column, fmt.Sprintf("%.1f; %.0f MB", float64(clientData)/1e6, float64(serverData)/1e6))
+
+		sizes := fmt.Sprintf("%.1f; %.0f MB", float64(clientData)/1e6, float64(serverData)/1e6)
+		b.table.set("  data directory: client; server", "", column, sizes)
 	}
 	return nil
 }

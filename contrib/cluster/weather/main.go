@@ -157,7 +157,9 @@ func (e event) measure(ctx context.Context, o *options, dir string) row {
 		return row{text: "failed: " + err.Error()}
 	}
 	r := row{good: true}
-	dead, healthy, locks := "-", r.cell(seconds(f.missing), f.missing == 0), "-"
+	dead := "-"
+	healthy := r.cell(seconds(f.missing), f.missing == 0)
+	locks := "-"
 	if e.limit > 0 {
 		dead = r.cell(seconds(f.dead), o.inTime(f.dead, e.limit))
 	}

@@ -15,5 +15,7 @@ func (w *World) MinOthers(label, service, id string) (mayDrain, mayRefuse bool) 
 	surelyOther := oneAlways(instances, func(s state) bool { return !isOwn(s) && surely(s) })
 	possiblyOther := oneSometimes(instances, func(s state) bool { return !isOwn(s) && possibly(s) })
 
-	return possiblyOther || !surelyIn, possiblyIn && !surelyOther
+	mayDrain = possiblyOther || !surelyIn
+	mayRefuse = possiblyIn && !surelyOther
+	return mayDrain, mayRefuse
 }
