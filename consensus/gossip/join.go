@@ -34,6 +34,11 @@ var errNoAddresses = errors.New("gossip: join: no address is known")
 // An address is a host name or an IP address, with an optional port. IPv6 needs brackets before a port. The default
 // port is this pool's own. A name stands for all its addresses. This agent's own addresses are skipped.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
+	return p.joinAdmitted(ctx, addrs, func(netip.AddrPort) error { return nil })
+}
+
+// joinAdmitted is like Join, but an address for which admit returns an error fails without being contacted.
+func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(netip.AddrPort) error) (int, error) {
 	list := p.running()
 	if list == nil {
 		return 0, errNotRunning
@@ -46,12 +51,22 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	if len(targets) == 0 && len(errs) == 0 {
 		return 0, fmt.Errorf("gossip: join: %w", ErrOnlySelf)
 	}
+
+	var admitted []netip.AddrPort
+	for _, at := range targets {
+		if err := admit(at); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		admitted = append(admitted, at)
+	}
+
 	var mu sync.Mutex
 	joined := 0
 	done := make(chan struct{})
 	slots := make(chan struct{}, joinConcurrency)
 	var tries sync.WaitGroup
-	for _, t := range targets {
+	for _, t := range admitted {
 		tries.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
@@ -90,10 +105,18 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 // JoinForever calls Join with the current result of addrs until an agent answers. It waits about interval between attempts
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
+//
+// A server that has found its cluster in another way tries no new address, unless a member has it.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	began := time.Now()
+	guard := &joinGuard{pool: p, tried: map[netip.AddrPort]bool{}}
+
 	for try := 1; ; try++ {
-		n, err := p.Join(ctx, addrs())
+		if try > 1 && p.isSettled() {
+			guard.settled = true
+		}
+
+		n, err := p.joinAdmitted(ctx, addrs(), guard.admit)
 		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
 			err = nil // a saved member or `muster join` has brought this client in
 		}
