@@ -86,6 +86,11 @@ export const steps = {
       await view.getByRole("link", { name: "Key/value" }).click();
       await row(view, "motd").waitFor();
       await view.locator("#live[data-state=live]").waitFor();
+
+      await view.getByRole("link", { name: "Services" }).click();
+      await form(view).waitFor();
+      await view.keyboard.press("/");
+      await view.locator("#sign-in-secret:focus").waitFor();
     });
   },
 
@@ -119,6 +124,24 @@ export const steps = {
       assert.equal(await view.locator("#token").isVisible(), false);
     } finally {
       await lone.stop();
+    }
+  },
+
+  async "a browser that may not write gets the form too"({ view }) {
+    const guarded = await Agent.member("127.61.7.24", {
+      node_name: "s1",
+      server: true,
+      bootstrap_expect: 1,
+      acl: { enabled: true, default_policy: "deny" },
+      http_config: { allow_write_http_from: ["192.0.2.1/32"] },
+    });
+
+    try {
+      await eventually(async () => assert.ok(await guarded.get("/v1/status/leader")));
+      await view.goto(`${guarded.base}/ui/`);
+      await form(view).waitFor();
+    } finally {
+      await guarded.stop();
     }
   },
 };

@@ -185,7 +185,7 @@ document.addEventListener("keydown", (event) => {
     if (event.key === "Escape") typing.blur();
     return;
   }
-  const act = { "/": () => document.getElementById("filter")?.focus(), "?": helpDialog, j: () => current?.list?.move(1), k: () => current?.list?.move(-1),
+  const act = { "/": () => (document.getElementById("filter") ?? current)?.focus?.(), "?": helpDialog, j: () => current?.list?.move(1), k: () => current?.list?.move(-1),
     u: () => current?.up && app.go(current.up) }[event.key]
     ?? (pageLinks[Number(event.key) - 1]?.hidden === false && (() => app.go(`#/${names[Number(event.key) - 1]}${event.key === "3" ? "/" : ""}`)));
   if (!act) return;

@@ -1,6 +1,6 @@
 // The form that takes the place of the services and nodes while the page needs a token to show any.
 
-import { request } from "./api.js";
+import { access, request } from "./api.js";
 import { h } from "./dom.js";
 import { hasToken, submitToken, tokenCommand } from "./token.js";
 
@@ -23,8 +23,9 @@ export async function isLocked(catalog) {
     const response = await request("/v1/internal/acl/authorize", { method: "POST", body, signal: AbortSignal.timeout(timeoutMs) });
     const [{ Allow }] = await response.json();
     return !Allow && catalog.nodes.size === 0;
-  } catch {
-    return false;
+  } catch (error) {
+    // The question is a POST, which allow_write_http_from refuses. The catalog's own replies then tell of ACLs.
+    return error.status === 403 && access.hidden && catalog.nodes.size === 0;
   }
 }
 
