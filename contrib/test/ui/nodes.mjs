@@ -59,4 +59,21 @@ export const steps = {
 
     await agent.put("/v1/agent/service/deregister/batch");
   },
+
+  async "warnings that cost a place in DNS count as failures, and keep their output"({ view, agent }) {
+    const instances = [["one-lost", "a", "critical"], ["two-lost", "a", "warning"], ["two-lost", "b", "warning"], ["two-lost", "c", "passing"]];
+    for (const [Node, ID, Status] of instances) {
+      const Check = { CheckID: ID, Name: "disk", ServiceID: ID, Status, Output: "disk 91% full" };
+      await agent.put("/v1/catalog/register", { Node, Address: "192.0.2.1", Service: { ID, Service: "store" }, Check });
+    }
+
+    await visit(view, agent.base, "#/nodes");
+    await row(view, "two-lost").getByText("2 of 3 not in DNS").waitFor();
+    assert.deepEqual(await view.locator("tr[data-key] a").allTextContents(), ["two-lost", "one-lost", "app1"]);
+
+    await row(view, "two-lost").click();
+    await view.getByText(/disk 91% full · .*only_passing/).first().waitFor();
+
+    for (const Node of ["one-lost", "two-lost"]) await agent.put("/v1/catalog/deregister", { Node });
+  },
 };

@@ -81,7 +81,7 @@ try {
   agents.push(inTrouble);
   await run(browser, paged, { agent: inTrouble });
   await run(browser, instances, { agent: inTrouble });
-  const healthy = await Agent.start("127.61.7.23", { node_name: "app1" });
+  const healthy = await Agent.start("127.61.7.23", { node_name: "app1", dns_config: { only_passing: true } });
   agents.push(healthy);
   await run(browser, nodes, { agent: healthy });
   const cluster = await outage.start();

@@ -81,9 +81,22 @@ function instanceStatus({ status, whyOut }) {
   return [badge(status), whyOut && h("span", { class: "bad out" }, " not in DNS")];
 }
 
+/**
+ * instanceCause gives the output of an instance's worst check, and the reason why DNS leaves the instance out.
+ *
+ * @param {{cause?: object, whyOut?: string}} instance
+ * @returns {string}
+ */
+function instanceCause({ cause, whyOut }) {
+  const output = cause && firstLine(cause).slice(0, 200);
+  return [output, whyOut].filter(Boolean).join(" · ");
+}
+
 const agentBadge = (state) => badge(state === "not reporting" ? "warning" : state, state);
 
-const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || byUrgency(a, b);
+const lostInstances = (node) => node.failing + node.out;
+
+const byFailures = (a, b) => (a.status === b.status && lostInstances(b) - lostInstances(a)) || byUrgency(a, b);
 
 // byUrgencyInDNS sorts an instance that DNS leaves out among the critical ones.
 function byUrgencyInDNS(a, b) {
@@ -161,7 +174,7 @@ export function nodePage(app, route) {
         h("h2", null, `Instances (${instances.length})`),
         table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
-          wrapped(address(i.address || node.row.Address, i.port)), (i.whyOut ?? (i.cause ? firstLine(i.cause) : "")).slice(0, 200)])),
+          wrapped(address(i.address || node.row.Address, i.port)), instanceCause(i)])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }
