@@ -4,6 +4,25 @@ import assert from "node:assert/strict";
 import { eventually } from "./agent.mjs";
 import { visit } from "./pages.mjs";
 
+/**
+ * showsNumber runs in the browser. It reports whether the number in a node's name is inside the name's box.
+ *
+ * @param {HTMLElement} name
+ * @returns {boolean}
+ */
+function showsNumber(name) {
+  const text = name.querySelector("bdi").firstChild;
+  const start = text.data.search(/\d/);
+
+  const range = name.ownerDocument.createRange();
+  range.setStart(text, start);
+  range.setEnd(text, start + 2);
+
+  const number = range.getBoundingClientRect();
+  const box = name.getBoundingClientRect();
+  return number.left >= box.left - 1 && number.right <= box.right + 1;
+}
+
 /** @type {import("./run.mjs").Steps} */
 export const steps = {
   async "instances are listed by node, with their tags"({ view, agent, look }) {
@@ -32,5 +51,23 @@ export const steps = {
     await look("instances-phone");
 
     for (const Node of ["app1", "app2"]) await agent.put("/v1/catalog/deregister", { Node });
+  },
+
+  async "a long node name keeps the part that tells it apart"({ view, agent, look }) {
+    const nodes = ["production-frankfurt-storefront-01", "web02.production.frankfurt.example.com"];
+    for (const Node of nodes) {
+      await agent.put("/v1/catalog/register", { Node, Address: "192.0.2.1", Service: { ID: "front-80", Service: "front", Port: 80 } });
+    }
+
+    await view.setViewportSize({ width: 1024, height: 740 });
+    await visit(view, agent.base, "#/services/front");
+
+    for (const node of nodes) {
+      const name = view.getByRole("table", { name: "Instances of front" }).locator(".node", { hasText: node });
+      await eventually(async () => assert.ok(await name.evaluate(showsNumber), `the number of ${node} is cut off`));
+    }
+    await look("instances-long-names");
+
+    for (const Node of nodes) await agent.put("/v1/catalog/deregister", { Node });
   },
 };

@@ -14,7 +14,10 @@ import { h, instanceID } from "./dom.js";
 export function instanceName(tag, properties, { node, id, service }) {
   const ownID = id !== service && [" ", instanceID("span", null, id)];
 
+  // A long name keeps the part that differs: the end of prod-web-01, and the start of web1.example.com.
+  const look = node.includes(".") ? "node" : "node keep-end";
+
   return h(tag, { ...properties, class: "instance-name", title: `${id} on ${node}` },
-    h("span", { class: "node" }, node),
+    h("span", { class: look }, h("bdi", null, node)),
     ownID);
 }
