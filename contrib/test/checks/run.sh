@@ -27,6 +27,7 @@ if ! isolate --net --mount; then
   exit
 fi
 . "$repo/contrib/test/lib/hosts.sh"
+. "$repo/contrib/test/lib/users.sh"
 . "$repo/contrib/test/systemd/manual.sh"
 unset "${!PG@}" "${!MYSQL_@}"
 
@@ -35,10 +36,7 @@ unset "${!PG@}" "${!MYSQL_@}"
 cd "$tmp"
 mount -t tmpfs tmpfs /run
 install "$MUSTER" "$tmp/muster"
-
-cp /etc/passwd passwd
-has ^muster: passwd || echo 'muster:x:64123:64123::/nonexistent:/bin/false' >>passwd
-mount --bind passwd /etc/passwd
+add_user muster 64123
 
 # spawn_as USER NAME COMMAND...: like spawn.
 spawn_as() { spawn "$2" setpriv --reuid "$1" --regid "$(id -g "$1")" --clear-groups --reset-env "${@:3}"; }

@@ -73,6 +73,7 @@ if [ -n "$isolated" ]; then
   start_named bind-static-stub 'port 53; dnssec-validation auto;' static-stub.conf
   start_named bind-static-stub-strict 'port 53; dnssec-validation no; qname-minimization strict;' static-stub.conf
   resolv_conf 127.0.0.1
+  own_etc # start_resolved would otherwise hide the next mount
   mount --bind "$tmp/resolv.conf" /etc/resolv.conf
   start_resolved
 else

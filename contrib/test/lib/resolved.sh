@@ -1,5 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh
 # Runs systemd-resolved without systemd, in the script's own network and mount namespaces.
+# shellcheck source=contrib/test/lib/users.sh
+. "$repo/contrib/test/lib/users.sh"
 
 resolved_binary=/lib/systemd/systemd-resolved
 [ -e $resolved_binary ] || resolved_binary=$tmp/resolved$resolved_binary
@@ -19,13 +21,7 @@ prepare_resolved() {
   ip addr add 192.0.2.1/24 dev up0
   ip link set up0 up
   ip link set up1 up
-  if ! id systemd-resolve >/dev/null 2>&1; then
-    cp /etc/passwd /etc/group "$tmp"
-    echo 'systemd-resolve:x:990:990::/:/usr/sbin/nologin' >>"$tmp/passwd"
-    echo 'systemd-resolve:x:990:' >>"$tmp/group"
-    mount --bind "$tmp/passwd" /etc/passwd
-    mount --bind "$tmp/group" /etc/group
-  fi
+  add_user systemd-resolve 990
   mount -t tmpfs none /run
   mkdir -p /run/systemd/resolve /run/systemd/resolved.conf.d
   chown systemd-resolve: /run/systemd/resolve
