@@ -1,4 +1,4 @@
-# Sets up and upgrades one datacenter on Debian or Ubuntu. The manual's run/automation.md explains the variables.
+# Sets up and upgrades one datacenter on Debian or Ubuntu. The manual's run/automation.md explains it.
 #
 # Each step goes by what it finds on the hosts, so a cancelled run can be repeated.
 # Tasks that handle a secret have no_log, and pass the secret on standard input.
