@@ -80,6 +80,7 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 				errs = append(errs, err)
 			} else {
 				joined++
+				p.joinedAt.Store(t, true)
 			}
 		})
 	}
@@ -106,17 +107,18 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
 //
-// A server that has found its cluster in another way tries no new address, unless a member has it.
+// A server that has found its cluster in another way tries a new address only if a known one answers too. It does not
+// give up while it refuses an address, because that would stop a working server.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	began := time.Now()
 	guard := &joinGuard{pool: p, tried: map[netip.AddrPort]bool{}}
 
 	for try := 1; ; try++ {
-		if try > 1 && p.isSettled() {
-			guard.settled = true
+		if try > 1 && !guard.settled {
+			guard.settled = p.isSettled()
 		}
 
-		n, err := p.joinAdmitted(ctx, addrs(), guard.admit)
+		n, err := guard.join(ctx, addrs())
 		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
 			err = nil // a saved member or `muster join` has brought this client in
 		}
@@ -131,7 +133,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		if ctx.Err() != nil || errors.Is(err, errNotRunning) {
 			return err
 		}
-		if limit > 0 && try >= limit {
+		if limit > 0 && try >= limit && !errors.Is(err, errNewAddress) {
 			return fmt.Errorf("gave up after %d tries: %w", try, err)
 		}
 		level := slog.LevelWarn

@@ -1,10 +1,15 @@
 package gossip
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 )
+
+// errNewAddress is wrapped by the error for an address that a joinGuard has refused.
+var errNewAddress = errors.New("is new in retry_join, and may be of another cluster")
 
 // joinGuard keeps a server that has its cluster from following a name in retry_join to strangers.
 //
@@ -17,18 +22,39 @@ type joinGuard struct {
 	tried   map[netip.AddrPort]bool // the addresses from before the server was settled
 }
 
-// admit returns an error if an attempt must leave out an address.
-func (g *joinGuard) admit(at netip.AddrPort) error {
-	if !g.settled {
-		g.tried[at] = true
+// join is one attempt of JoinForever.
+func (g *joinGuard) join(ctx context.Context, addrs []string) (int, error) {
+	var refused []string
+	admit := func(at netip.AddrPort) error {
+		if !g.settled {
+			g.tried[at] = true
+		}
+		if g.tried[at] || g.pool.knowsAddr(at) {
+			return nil
+		}
+
+		refused = append(refused, at.String())
+		return fmt.Errorf("%s %w. If it belongs here, run `muster join %s`", at, errNewAddress, at)
+	}
+
+	answered, err := g.pool.joinAdmitted(ctx, addrs, admit)
+	if err != nil || len(refused) == 0 {
+		return answered, err
+	}
+
+	// A known address has answered, so the list is not stale. This attempt is the last, and must reach the others too.
+	more, _ := g.pool.Join(ctx, refused) // one answer makes a join succeed
+	return answered + more, nil
+}
+
+// knowsAddr reports whether an address is a member's, or has answered a join. Behind NAT, the two differ.
+func (p *Pool) knowsAddr(at netip.AddrPort) bool {
+	if _, ok := p.joinedAt.Load(at); ok {
+		return true
 	}
 
 	isThere := func(m Member) bool { return netip.AddrPortFrom(m.Addr, m.Port) == at }
-	if g.tried[at] || slices.ContainsFunc(g.pool.MembersAndPruned(), isThere) {
-		return nil
-	}
-
-	return fmt.Errorf("%[1]s is new in retry_join, and may be of another cluster. If it belongs here, run `muster join %[1]s`", at)
+	return slices.ContainsFunc(p.MembersAndPruned(), isThere)
 }
 
 // isSettled reports whether this agent is a server that is with its cluster, although its join has failed.

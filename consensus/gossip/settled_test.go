@@ -1,7 +1,10 @@
 package gossip
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -65,7 +68,6 @@ func TestSettledServerEndsItsJoin(t *testing.T) {
 	for _, target := range []string{"s1", "s2", "late"} {
 		t.Run(target, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
-				led := func(c *Config) { c.HasLeader = func() bool { return true } }
 				pools := form(t, network.agent("s1", server, led), network.agent("s2", server))
 
 				late, err := New(network.agent("late", server))
@@ -90,6 +92,78 @@ func TestSettledServerEndsItsJoin(t *testing.T) {
 		})
 	}
 }
+
+// The name in the retry_join of a settled server gets the address of a server that it does not know.
+func TestSettledServerWithNewAddress(t *testing.T) {
+	const limit = 90 // attempts; the name changes after about 60
+
+	for _, tc := range []struct {
+		name       string
+		listed     []string
+		wantJoined bool
+	}{
+		{name: "beside a member, it is joined", listed: []string{"s2", "new"}, wantJoined: true},
+		{name: "alone, it is refused past the limit of attempts", listed: []string{"new"}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				pools := form(t, network.agent("s1", server, led), network.agent("s2", server))
+				others := map[string]*Pool{"s2": pools[1], "new": start(t, network.agent("new", server))}
+
+				var listed []string
+				for _, name := range tc.listed {
+					listed = append(listed, others[name].Addr().String())
+				}
+
+				began := time.Now()
+				addrs := func() []string {
+					if time.Since(began) < time.Minute {
+						return nil
+					}
+					return listed
+				}
+
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+
+				if err := pools[0].JoinForever(ctx, addrs, time.Second, limit); err != nil && ctx.Err() == nil {
+					t.Errorf("the join gives up: %v", err)
+				}
+				if _, joined := byName(pools[0])["new"]; joined != tc.wantJoined {
+					t.Errorf("joined the new server: %t, want %t", joined, tc.wantJoined)
+				}
+			})
+		})
+	}
+}
+
+// The name leads to an address that its member does not advertise. The operator follows the advice in the error.
+func TestJoinByHandEndsRefusal(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		advertised := netip.MustParseAddrPort("10.9.0.1:8301")
+		listed := netip.MustParseAddrPort("10.9.0.2:8301")
+		behindNAT := func(c *Config) { c.Bind, c.Advertise = listed, advertised }
+
+		s1 := form(t, network.agent("s1", server, led), network.agent("s2", server))[0]
+		start(t, network.agent("s3", server, behindNAT))
+
+		guard := &joinGuard{pool: s1, settled: true}
+		addrs := []string{listed.String()}
+		if _, err := guard.join(t.Context(), addrs); !errors.Is(err, errNewAddress) {
+			t.Fatalf("the attempt reports %v, want a refusal", err)
+		}
+
+		if _, err := s1.Join(t.Context(), addrs); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := guard.join(t.Context(), addrs); err != nil {
+			t.Errorf("the next attempt reports %v, want no error", err)
+		}
+	})
+}
+
+// led gives an agent's cluster a leader.
+func led(c *Config) { c.HasLeader = func() bool { return true } }
 
 // retire lets p leave and stop, and waits until its peer knows that.
 func retire(t *testing.T, p, peer *Pool) {
