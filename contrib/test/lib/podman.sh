@@ -27,6 +27,11 @@ remove_podman() {
 at_exit remove_podman
 
 "${in_netns[@]}" ip link set lo up
+
+# With netavark 1.4, a bridge takes the lowest MAC address of its ports, so each new container may change it. The bridge
+# must announce that. Otherwise the older containers lose their gateway and its DNS for about 40 s.
+"${in_netns[@]}" sh -c 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_notify'
+
 mkdir -p "$tmp/storage" "$tmp/run"
 cat >"$tmp/containers.conf" <<CONF
 [engine]
