@@ -286,9 +286,9 @@ func TestResolverOfSignedZones(t *testing.T) {
 	}
 }
 
-// TestResolverPage replays the examples for an image in contrib/docs/use/resolver.md.
+// TestResolverPage replays the examples for an image in contrib/docs/reference/commands.md.
 func TestResolverPage(t *testing.T) {
-	page, err := os.ReadFile("../../../contrib/docs/use/resolver.md")
+	page, err := os.ReadFile("../../../contrib/docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
