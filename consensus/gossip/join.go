@@ -107,8 +107,8 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
 //
-// A server that has found its cluster in another way tries a new address only if a known one answers too. It does not
-// give up while it refuses an address, because that would stop a working server.
+// A server that has found its cluster in another way tries a new address only if a known one answers too. After a refusal
+// it never gives up, because that would stop a working server.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	began := time.Now()
 	guard := &joinGuard{pool: p, tried: map[netip.AddrPort]bool{}}
@@ -133,7 +133,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		if ctx.Err() != nil || errors.Is(err, errNotRunning) {
 			return err
 		}
-		if limit > 0 && try >= limit && !errors.Is(err, errNewAddress) {
+		if limit > 0 && try >= limit && !guard.hasRefused {
 			return fmt.Errorf("gave up after %d tries: %w", try, err)
 		}
 		level := slog.LevelWarn

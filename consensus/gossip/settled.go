@@ -20,6 +20,8 @@ type joinGuard struct {
 	pool    *Pool
 	settled bool                    // lasts through a loss of the leader
 	tried   map[netip.AddrPort]bool // the addresses from before the server was settled
+
+	hasRefused bool // in any attempt so far
 }
 
 // join is one attempt of JoinForever.
@@ -33,6 +35,7 @@ func (g *joinGuard) join(ctx context.Context, addrs []string) (int, error) {
 			return nil
 		}
 
+		g.hasRefused = true
 		refused = append(refused, at.String())
 		return fmt.Errorf("%s %w. If it belongs here, run `muster join %s`", at, errNewAddress, at)
 	}

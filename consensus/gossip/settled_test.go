@@ -100,10 +100,12 @@ func TestSettledServerWithNewAddress(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		listed     []string
+		vanishes   bool // the name has no address again after three minutes
 		wantJoined bool
 	}{
 		{name: "beside a member, it is joined", listed: []string{"s2", "new"}, wantJoined: true},
 		{name: "alone, it is refused past the limit of attempts", listed: []string{"new"}},
+		{name: "a failed lookup after the refusal does not end the join", listed: []string{"new"}, vanishes: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
@@ -118,6 +120,9 @@ func TestSettledServerWithNewAddress(t *testing.T) {
 				began := time.Now()
 				addrs := func() []string {
 					if time.Since(began) < time.Minute {
+						return nil
+					}
+					if tc.vanishes && time.Since(began) > 3*time.Minute {
 						return nil
 					}
 					return listed
