@@ -28,6 +28,9 @@ var checkMetrics = sync.OnceValue(func() *metrics.Checks { return metrics.New(me
 func (m Muster) Play(in *Incident) Outcome {
 	h := newHost(in)
 	c := &checkRows{Muster: m, host: h, rows: make([]catalog.Check, len(in.faults))}
+	for n := range c.rows {
+		c.rows[n] = catalog.Check{ServiceID: strconv.Itoa(n), Status: catalog.Passing}
+	}
 
 	runner := probes.New(probes.Config{
 		Report: c.report, Network: h, WatchListeners: true, MaxInitialDelay: time.Nanosecond,
@@ -39,7 +42,6 @@ func (m Muster) Play(in *Incident) Outcome {
 		def.HTTP = fmt.Sprintf("http://%s/", addressOf(n))
 		def.Status = catalog.Passing
 
-		c.rows[n] = catalog.Check{ServiceID: def.ID, Status: def.Status}
 		register := func() { runner.Change([]catalog.CheckDefinition{def}, nil, nil) }
 		time.AfterFunc(in.firstProbe(n, sec)-start, register)
 	}
