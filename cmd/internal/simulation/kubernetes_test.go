@@ -32,7 +32,6 @@ type kubernetes struct {
 	*kubetest.Server
 	http    *http.Server
 	failing bool
-	service *plan.Fields         // nil: it is deleted
 	pods    map[string]plan.Step // by name
 }
 
@@ -46,7 +45,7 @@ func (c *cluster) startKubernetes() {
 	must(err)
 	c.background.Go(func() { _ = k.http.Serve(listener) }) // it ends with Close
 	k.Set(&kubeapi.Node{Metadata: kubeapi.Metadata{Name: "worker", Labels: kubeapi.Labels{Region: "eu"}}})
-	c.world.APIServer(true)
+	c.world.StartKubernetes()
 	c.podService(plan.Step{})
 }
 
@@ -76,13 +75,13 @@ func (c *cluster) podService(s plan.Step) bool {
 		"consul.hashicorp.com/service-tags": strings.Join(s.Tags, ","), "consul.hashicorp.com/service-weight": fmt.Sprint(cmp.Or(s.Weight, 1)),
 	}}}
 	service.Spec.Ports = []kubeapi.Port{{Name: "main", Port: 80}, {Name: "admin", Port: 81}}
-	if k.service = &s.Fields; s.Off {
-		k.service = nil
+	if s.Off {
 		k.Delete(service)
+		c.world.SetPodService(nil)
 	} else {
 		k.Set(service)
+		c.world.SetPodService(&model.PodService{Tags: s.Tags, Weight: cmp.Or(s.Weight, 1)})
 	}
-	c.world.Pods(k.instances())
 	return true
 }
 
@@ -106,34 +105,30 @@ func (c *cluster) pod(s plan.Step) bool {
 	if s.AdminPort > 0 {
 		slice.Ports = append(slice.Ports, kubeapi.Port{Name: "admin", Port: s.AdminPort})
 	}
+
+	pod := podOf(s)
 	if k.pods[s.Name] = s; s.Off {
 		delete(k.pods, s.Name)
 		k.Delete(slice)
+		c.world.SetPod(pod.ID, nil)
 	} else {
 		k.Set(slice)
+		c.world.SetPod(pod.ID, pod)
 	}
-	c.world.Pods(k.instances())
 	return true
 }
 
-// instances returns what the manual makes of the Service and its pods.
-func (k *kubernetes) instances() map[string]model.Pod {
-	all := map[string]model.Pod{}
-	if k.service == nil {
-		return all
+// podOf returns the step's pod as the model knows it.
+func podOf(s plan.Step) *model.Pod {
+	id := podNamespace + "/" + podService + "/" + s.Name
+	pod := &model.Pod{Definition: model.Definition{
+		ID: id, Service: podService, Address: s.Address, Port: s.Port, AdminPort: s.AdminPort, Zone: s.Zone,
+		Priority: 1, Check: "ready:" + id,
+	}}
+	if s.Value == "passing" {
+		pod.Status = model.Passing
 	}
-	for name, s := range k.pods {
-		id := podNamespace + "/" + podService + "/" + name
-		pod := model.Pod{Definition: &model.Definition{
-			ID: id, Service: podService, Address: s.Address, Port: s.Port, AdminPort: s.AdminPort, Zone: s.Zone,
-			Tags: append([]string{"k8s"}, k.service.Tags...), Priority: 1, Weight: cmp.Or(k.service.Weight, 1), Check: "ready:" + id,
-		}}
-		if s.Value == "passing" {
-			pod.Status = model.Passing
-		}
-		all[id] = pod
-	}
-	return all
+	return pod
 }
 
 func (c *cluster) breakAPIServer(s plan.Step) bool {
