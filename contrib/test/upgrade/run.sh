@@ -20,7 +20,7 @@ setup ''
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
 
-lower_release=2f50c71c
+lower_release=961153da
 from=("$last_release" ${UPGRADE_FULL:+"$lower_release"})
 for release in "${from[@]}"; do
   step "build $release"
