@@ -150,6 +150,12 @@ func (r transportHost) ReplicatesTo(term uint64, follower raft.ServerID) bool {
 	return false
 }
 
+// FollowsIn implements [raftnet.Replica]. Raft can call it before Start has stored the raft instance.
+func (r transportHost) FollowsIn(term uint64) bool {
+	node := r.raft.Load()
+	return node != nil && node.State() == raft.Follower && node.CurrentTerm() == term
+}
+
 // publishLeadership puts the latest value on the Leading channel. It never blocks, because it is the only sender and
 // first removes any unread value. Only run calls it, and Close after run has returned.
 func (r *Replica) publishLeadership(leading bool) {

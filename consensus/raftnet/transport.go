@@ -36,6 +36,8 @@ type Replica interface {
 	RecordVoteTime(took time.Duration)
 	// ReplicatesTo reports whether this server is the leader in term and follower is in its configuration.
 	ReplicatesTo(term uint64, follower raft.ServerID) bool
+	// FollowsIn reports whether this server is a follower, and term is its current term.
+	FollowsIn(term uint64) bool
 	// LastIndex returns the last index of the local log.
 	LastIndex() uint64
 	// ClampCommit lowers a commit index to what followers may be told.
@@ -95,9 +97,9 @@ type borrowed struct {
 func (borrowed) Close() error { return nil }
 
 // SetHeartbeatHandler implements raft.Transport. It is the last thing that raft.NewRaft calls before it starts.
-func (b borrowed) SetHeartbeatHandler(handle func(raft.RPC)) {
+func (b borrowed) SetHeartbeatHandler(fastPath func(raft.RPC)) {
 	b.onStart()
-	b.Transport.SetHeartbeatHandler(handle)
+	b.Transport.SetHeartbeatHandler(func(rpc raft.RPC) { b.routeHeartbeat(rpc, fastPath) })
 }
 
 // Contacts returns the record of the followers' responses.
