@@ -248,9 +248,9 @@ func (g *pinger) serve(q pingRequest) {
 
 // reachAsWitness is like reach, and gives up in time for the leader.
 //
-// It counts running time, so that its own delay does not make a live member look dead. But the leader waits only 1.6 s
-// for a report, and then starts again. A witness that runs a fifth of the time would need 2 s, and would be too late in
-// every examination. If it is the only one, a dead host would stay in DNS for ever. So the clock sets a limit too.
+// It counts running time, so that its own delay does not make a live member look dead. But the leader waits only a few
+// seconds for a report, and one of 0.6.0 only 1.6 s. A witness that runs a tenth of the time would need 4 s, and would be too
+// late in every examination. If it is the only one, a dead host would stay in DNS for ever. So the clock sets a limit too.
 //
 // That limit may pass while the witness is stopped, and the member's answer waits in its socket. So the last part of the
 // limit counts running time again.

@@ -18,9 +18,11 @@ import (
 // An examination runs in steps of running time. So the own delay of this process takes no time from the member.
 const (
 	step = 100 * time.Millisecond
-	// minSteps is the length of an examination whose witnesses report in time, and maxSteps that of any other.
-	minSteps = int(DefaultSilence / step)
-	maxSteps = minSteps + 10
+	// minSteps is the length of an examination whose witnesses report in time. Witnesses are asked until maxSteps, and a
+	// late report counts until lateSteps.
+	minSteps  = int(DefaultSilence / step)
+	maxSteps  = minSteps + 10
+	lateSteps = maxSteps + 20
 
 	witnessCount = 3 // asked at a time
 	portCount    = 3 // of instances, tried at a time
@@ -46,6 +48,12 @@ type examination struct {
 	witnesses func() []string
 	own       *owndelay.Meter
 	work      *sync.WaitGroup
+	// timelyFindings counts the monitor's examinations that witnesses have confirmed within maxSteps.
+	timelyFindings *atomic.Uint64
+
+	asked     map[string]bool // the witnesses
+	confirmed atomic.Bool     // a witness has failed to reach the member
+	serving   atomic.Bool     // a port has accepted a connection
 }
 
 // run returns NoFinding if it reached the member, or if ctx has ended.
@@ -57,8 +65,8 @@ func (x *examination) run(ctx context.Context) Finding {
 			reached()
 		}
 	})
-	var confirmed, serving atomic.Bool
-	asked := 0
+
+	timelyBefore := x.timelyFindings.Load()
 	for n := 1; n <= maxSteps; n++ {
 		if x.own.Sleep(ctx, step) != nil {
 			return NoFinding
@@ -66,36 +74,95 @@ func (x *examination) run(ctx context.Context) Finding {
 		if x.witnesses == nil {
 			continue
 		}
-		if n >= minSteps && (confirmed.Load() || asked == 0) {
-			if serving.Load() {
-				return Serving
-			}
-			return Unreachable
+
+		if n >= minSteps && len(x.asked) == 0 {
+			return x.findingByPorts()
 		}
+		if n >= minSteps && x.confirmed.Load() {
+			x.timelyFindings.Add(1)
+			return x.findingByPorts()
+		}
+
 		// The first witnesses may have died with the member, or UDP may be blocked.
-		if n == 1 || n%3 == 0 && !confirmed.Load() {
-			for _, w := range x.pickWitnesses() {
-				asked++
-				x.work.Go(func() {
-					if ok, reported := x.prober.AskWitness(ctx, w, x.member.Name, n >= minSteps); ok {
-						reached()
-					} else if reported {
-						confirmed.Store(true)
-					}
-				})
-			}
+		if n == 1 || (n%3 == 0 && !x.confirmed.Load()) {
+			x.askWitnesses(ctx, n >= minSteps, reached)
 		}
-		if (n == 2 || n == 4) && !serving.Load() {
-			for _, at := range x.ports() {
-				x.work.Go(func() {
-					if x.prober.Accepts(at, portTimeout) {
-						serving.Store(true)
-					}
-				})
-			}
+		if n == 2 || n == 4 {
+			x.tryPorts()
 		}
 	}
-	return Unconfirmed
+
+	// When many hosts die together, witnesses report in time on some, and drop the other requests. Those need a new
+	// examination, and no wait.
+	if len(x.asked) == 0 || x.timelyFindings.Load() != timelyBefore {
+		return Unconfirmed
+	}
+	return x.awaitLateReport(ctx)
+}
+
+// awaitLateReport waits for the witnesses that were asked, while one of them is still heard. The pings go on.
+//
+// A witness that runs for 10 ms in each 150 ms keeps its lease, but needs 2 s for a report. If it is the only one, every
+// examination would end too early, and a dead host would stay in DNS.
+func (x *examination) awaitLateReport(ctx context.Context) Finding {
+	wasAsked := func(witness string) bool { return x.asked[witness] }
+
+	for n := maxSteps; !x.confirmed.Load(); n++ {
+		if n == lateSteps || !slices.ContainsFunc(x.witnesses(), wasAsked) {
+			return Unconfirmed
+		}
+		if x.own.Sleep(ctx, step) != nil {
+			return NoFinding
+		}
+	}
+
+	// The last attempt at the ports is seconds old, and the network may be back.
+	x.tryPorts()
+	if x.own.Sleep(ctx, portTimeout) != nil {
+		return NoFinding
+	}
+	return x.findingByPorts()
+}
+
+// askWitnesses asks a few witnesses in the background, and calls reached if one reaches the member.
+func (x *examination) askWitnesses(ctx context.Context, overTCP bool, reached func()) {
+	if x.asked == nil {
+		x.asked = map[string]bool{}
+	}
+
+	for _, w := range x.pickWitnesses() {
+		x.asked[w] = true
+		x.work.Go(func() {
+			if ok, reported := x.prober.AskWitness(ctx, w, x.member.Name, overTCP); ok {
+				reached()
+			} else if reported {
+				x.confirmed.Store(true)
+			}
+		})
+	}
+}
+
+// tryPorts connects to the member's ports in the background, unless one has already accepted.
+func (x *examination) tryPorts() {
+	if x.serving.Load() {
+		return
+	}
+
+	for _, at := range x.ports() {
+		x.work.Go(func() {
+			if x.prober.Accepts(at, portTimeout) {
+				x.serving.Store(true)
+			}
+		})
+	}
+}
+
+// findingByPorts returns the finding for an agent that nobody reaches.
+func (x *examination) findingByPorts() Finding {
+	if x.serving.Load() {
+		return Serving
+	}
+	return Unreachable
 }
 
 // pickWitnesses draws some witnesses. It prefers other localities than the member's.

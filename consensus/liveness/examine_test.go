@@ -1,11 +1,13 @@
 package liveness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/owndelay/delaytest"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -72,7 +75,7 @@ func examined(t *testing.T, witnesses ...string) *examination {
 	}
 	return &examination{
 		member: Member{Name: "n", Addr: netip.MustParseAddr("10.0.0.1"), Port: 8301}, catalog: s.Snapshot(),
-		witnesses: func() []string { return witnesses }, work: new(sync.WaitGroup),
+		witnesses: func() []string { return witnesses }, work: new(sync.WaitGroup), timelyFindings: new(atomic.Uint64),
 	}
 }
 
@@ -87,7 +90,7 @@ func TestExamination(t *testing.T) {
 		{"one witness reaches it", network{witnesses: map[string]string{"a": "fails", "b": "reaches"}}, NoFinding, step},
 		{"nothing answers", network{witnesses: map[string]string{"a": "fails", "b": ""}}, Unreachable, 600 * ms},
 		{"there is no witness", network{}, Unreachable, 600 * ms},
-		{"no witness answers", network{witnesses: map[string]string{"a": ""}}, Unconfirmed, 1600 * ms},
+		{"no witness answers", network{witnesses: map[string]string{"a": ""}}, Unconfirmed, 3600 * ms},
 		{"UDP is blocked", network{witnesses: map[string]string{"a": "fails over TCP"}}, Unreachable, 1100 * ms},
 		{"an instance accepts", network{open: 80}, Serving, 600 * ms},
 		{"a frozen agent's own port accepts", network{open: 8301}, Serving, 600 * ms},
@@ -106,6 +109,93 @@ func TestExamination(t *testing.T) {
 			x.work.Wait()
 		})
 	}
+}
+
+// starvedNetwork is a Prober whose only witness takes 2.05 s for a report. Its times count from began, and zero is never.
+type starvedNetwork struct {
+	witnessReaches bool
+	answersAt      time.Duration // the member's agent
+	acceptsAt      time.Duration // its ports
+	leaseEndsAt    time.Duration // that of the witness
+
+	began    time.Time
+	requests atomic.Int64
+}
+
+func (n *starvedNetwork) isPast(d time.Duration) bool { return d > 0 && time.Since(n.began) >= d }
+
+func (n *starvedNetwork) Reach(ctx context.Context, _ string) bool {
+	return wait.Sleep(ctx, cmp.Or(n.answersAt, time.Hour)) == nil
+}
+
+func (n *starvedNetwork) AskWitness(ctx context.Context, _, _ string, _ bool) (reached, reported bool) {
+	n.requests.Add(1)
+	reported = wait.Sleep(ctx, 2050*ms) == nil
+	return reported && n.witnessReaches, reported
+}
+
+func (n *starvedNetwork) Accepts(netip.AddrPort, time.Duration) bool { return n.isPast(n.acceptsAt) }
+
+func (n *starvedNetwork) witnesses() []string {
+	if n.isPast(n.leaseEndsAt) {
+		return []string{"newcomer"}
+	}
+	return []string{"starved"}
+}
+
+func TestLateReportOfAStarvedWitness(t *testing.T) {
+	const requestsInTime = 6
+
+	for _, tc := range []struct {
+		name    string
+		network *starvedNetwork
+		want    Finding
+		took    time.Duration
+	}{
+		{"a dead host", &starvedNetwork{}, Unreachable, 2600 * ms},
+		{"only the witness reaches it", &starvedNetwork{witnessReaches: true}, NoFinding, 2150 * ms},
+		{"it answers during the wait", &starvedNetwork{answersAt: 1950 * ms}, NoFinding, 1950 * ms},
+		{"it answers just after the report", &starvedNetwork{answersAt: 2450 * ms}, NoFinding, 2450 * ms},
+		{"its ports are back during the wait", &starvedNetwork{acceptsAt: 2000 * ms}, Serving, 2600 * ms},
+		{"the witness loses its lease", &starvedNetwork{leaseEndsAt: 1800 * ms}, Unconfirmed, 1800 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			x := examined(t)
+			x.prober = tc.network
+			x.witnesses = tc.network.witnesses
+			tc.network.began = time.Now()
+
+			got := x.run(t.Context())
+			if took := time.Since(tc.network.began); got != tc.want || took != tc.took {
+				t.Errorf("%s: finding %d after %v, want %d after %v", tc.name, got, took, tc.want, tc.took)
+			}
+
+			x.work.Wait()
+			if n := tc.network.requests.Load(); n != requestsInTime {
+				t.Errorf("%s: %d requests, want %d, and none during the wait", tc.name, n, requestsInTime)
+			}
+		})
+	}
+}
+
+// Two hosts die together. The witness reports on one, and drops the requests for the other.
+func TestNoWaitForAWitnessThatDropsRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		served := examined(t, "a")
+		served.prober = network{witnesses: map[string]string{"a": "fails"}}
+		served.work.Go(func() { served.run(t.Context()) })
+		defer served.work.Wait()
+
+		dropped := examined(t, "a")
+		dropped.prober = network{}
+		dropped.timelyFindings = served.timelyFindings
+		defer dropped.work.Wait()
+
+		began := time.Now()
+		if got := dropped.run(t.Context()); got != Unconfirmed || time.Since(began) != 1600*ms {
+			t.Errorf("finding %d after %v, want room for the next examination after 1.6 s", got, time.Since(began))
+		}
+	})
 }
 
 func TestPortsAndWitnesses(t *testing.T) {

@@ -67,7 +67,8 @@ type Monitor struct {
 	changed notify.Notifier
 	news    chan struct{} // wakes Run
 
-	witnesses atomic.Pointer[[]string]
+	witnesses      atomic.Pointer[[]string]
+	timelyFindings atomic.Uint64 // see examination
 
 	mu           sync.Mutex
 	nodes        map[string]*node // by name; nil unless Run is running
@@ -407,6 +408,7 @@ func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, wi
 	m.examinations++
 	x := &examination{
 		prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Cluster.Snapshot(), own: m.cfg.OwnDelay, work: work,
+		timelyFindings: &m.timelyFindings,
 	}
 	if withWitnesses {
 		x.witnesses = func() []string { return *m.witnesses.Load() }
