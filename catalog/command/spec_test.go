@@ -56,6 +56,7 @@ func TestKindsAndLevels(t *testing.T) {
 		6: {"GrantTag": 33},
 		7: {}, // it adds only rules and fields
 		8: {}, // it adds only rules and fields
+		9: {}, // it adds only rules and fields
 	}
 	for _, c := range All() {
 		name, level := reflect.TypeOf(c).Elem().Name(), c.Spec().Feature.level

@@ -107,6 +107,18 @@ func atLevel8(t *testing.T) *State {
 	return s
 }
 
+// atLevel9 adds the cause of a late check, and the maintenance that follows a drain.
+func atLevel9(t *testing.T) *State {
+	t.Helper()
+	s := editedAtLevel5(t)
+	apply(t, s, &command.SetLevel{Level: 9, Lineage: catalog.Lineage{2}})
+
+	flaky := &catalog.Check{ID: "fast", ServiceID: "web4", Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Flaky}
+	drained := &catalog.Check{ID: "_service_maintenance:web4", ServiceID: "web4", Status: catalog.Critical, Condition: health.DrainOver}
+	apply(t, s, instance("n4", "10.0.0.4", "web4", "web", flaky, drained))
+	return s
+}
+
 // recordsOf lists the records of a state's snapshot.
 func recordsOf(t *testing.T, s *State) string {
 	t.Helper()
@@ -154,6 +166,7 @@ func TestSnapshotsAndDigestsKeepTheirBytes(t *testing.T) {
 		{"testdata/level5_sums.txt", atLevel5(t), sumsOf},
 		{"testdata/level5_edited_sums.txt", editedAtLevel5(t), sumsOf},
 		{"testdata/level8_sums.txt", atLevel8(t), sumsOf},
+		{"testdata/level9_sums.txt", atLevel9(t), sumsOf},
 	} {
 		want, err := os.ReadFile(tc.file)
 		if err != nil {
