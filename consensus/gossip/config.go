@@ -63,7 +63,7 @@ type Config struct {
 	Timing           Timing
 
 	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] may then end if it finds only this
-	// agent, and may refuse new addresses. It may be nil.
+	// agent. It may be nil.
 	HasLeader func() bool
 
 	// Resolve looks up a host name. Nil means the system's resolver.

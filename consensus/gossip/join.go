@@ -34,11 +34,6 @@ var errNoAddresses = errors.New("gossip: join: no address is known")
 // An address is a host name or an IP address, with an optional port. IPv6 needs brackets before a port. The default
 // port is this pool's own. A name stands for all its addresses. This agent's own addresses are skipped.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
-	return p.joinAdmitted(ctx, addrs, func(netip.AddrPort) error { return nil })
-}
-
-// joinAdmitted is like Join, but an address for which admit returns an error fails without being contacted.
-func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(netip.AddrPort) error) (int, error) {
 	list := p.running()
 	if list == nil {
 		return 0, errNotRunning
@@ -51,22 +46,12 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 	if len(targets) == 0 && len(errs) == 0 {
 		return 0, fmt.Errorf("gossip: join: %w", ErrOnlySelf)
 	}
-
-	var admitted []netip.AddrPort
-	for _, at := range targets {
-		if err := admit(at); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		admitted = append(admitted, at)
-	}
-
 	var mu sync.Mutex
 	joined := 0
 	done := make(chan struct{})
 	slots := make(chan struct{}, joinConcurrency)
 	var tries sync.WaitGroup
-	for _, t := range admitted {
+	for _, t := range targets {
 		tries.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
@@ -80,7 +65,6 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 				errs = append(errs, err)
 			} else {
 				joined++
-				p.joinedAt.Store(t, true)
 			}
 		})
 	}
@@ -106,19 +90,10 @@ func (p *Pool) joinAdmitted(ctx context.Context, addrs []string, admit func(neti
 // JoinForever calls Join with the current result of addrs until an agent answers. It waits about interval between attempts
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
-//
-// A server that has found its cluster in another way tries a new address only if a known one answers too. After a refusal
-// it never gives up, because that would stop a working server.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	began := time.Now()
-	guard := &joinGuard{pool: p, tried: map[netip.AddrPort]bool{}}
-
 	for try := 1; ; try++ {
-		if try > 1 && !guard.settled {
-			guard.settled = p.isSettled()
-		}
-
-		n, err := guard.join(ctx, addrs())
+		n, err := p.Join(ctx, addrs())
 		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
 			err = nil // a saved member or `muster join` has brought this client in
 		}
@@ -133,7 +108,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		if ctx.Err() != nil || errors.Is(err, errNotRunning) {
 			return err
 		}
-		if limit > 0 && try >= limit && !guard.hasRefused {
+		if limit > 0 && try >= limit {
 			return fmt.Errorf("gave up after %d tries: %w", try, err)
 		}
 		level := slog.LevelWarn

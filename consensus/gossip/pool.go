@@ -39,8 +39,6 @@ type Pool struct {
 	joinErr atomic.Pointer[error]        // from the last attempt of JoinForever
 	foreign atomic.Pointer[ForeignAgent] // the last one refused
 
-	joinedAt sync.Map // its keys are the netip.AddrPort values that have answered a join
-
 	staleAddr    atomic.Pointer[netip.AddrPort] // an outdated address that others have for this agent, or nil
 	failedAddr   atomic.Pointer[netip.AddrPort] // an earlier address at which others count this agent as failed, or nil
 	staleAddrSet chan struct{}                  // wakes reconnectLoop

@@ -134,6 +134,34 @@ func TestRetryMax(t *testing.T) {
 	})
 }
 
+// The last server restarts while retry_join lists only a retired one.
+func TestRetryMaxKeepsTheLastServerRunning(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := startCluster(t, 2, 0)
+		retired := c.servers()[0]
+		last := c.servers()[1]
+
+		retired.want("PUT", "/v1/agent/leave", "", 200, "")
+		<-retired.Done()
+		last.want("PUT", "/v1/kv/k", "x", 200, "true")
+		if err := last.Close(); err != nil {
+			t.Fatal(err)
+		}
+
+		again := last.setup
+		again.join = nil
+		again.tweak = func(cfg *config.Config) {
+			cfg.Gossip.LAN.Join = []string{"127.0.0.1:1"}
+			cfg.Gossip.LAN.RetryInterval = time.Second
+			cfg.Gossip.LAN.RetryMax = 3
+		}
+		back := again.start(t)
+
+		testwait.Until(t, "the end of the attempts", func() bool { return strings.Contains(back.log.String(), "no address to join answers") })
+		back.want("PUT", "/v1/kv/k", "y", 200, "true")
+	})
+}
+
 // A server restarts as a client without a leave, and a new server takes its seat.
 func TestServerBecomesClient(t *testing.T) {
 	inVirtualTime(t, func(t *virtualT) {

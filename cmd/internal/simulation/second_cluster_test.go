@@ -7,9 +7,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/stats"
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
 )
@@ -34,7 +36,11 @@ func (c *cluster) secondCluster(s plan.Step) bool {
 	if h == nil || !c.JoinByName || !c.audited || (h.Server && len(c.named("servers")) == 1) {
 		return false
 	}
+
 	c.observe(firstJoinTime)
+	if slices.ContainsFunc(c.named("servers"), (*host).isStillJoining) {
+		return false
+	}
 
 	other := c.startStranger()
 	defer other.machine.PowerOff()
@@ -55,6 +61,13 @@ func (c *cluster) secondCluster(s plan.Step) bool {
 		broken("two clusters stay two", "the second one has the members %v", members)
 	}
 	return true
+}
+
+// isStillJoining reports whether nobody in the join name has answered an agent since its start, as when the name lists only
+// retired servers. Such a server follows the name to the next cluster with its gossip key, as by-hand.md warns.
+func (h *host) isStillJoining() bool {
+	self := parsed[struct{ Stats stats.Values }](h.demand("GET", "/v1/agent/self", ""))
+	return self.Stats.Problem(stats.LAN.JoinError()).Text != ""
 }
 
 // startStranger starts the only server of another cluster, with the same datacenter and gossip key. The model does not

@@ -100,6 +100,7 @@ func (n *Node) awaitedAmong(ctx context.Context, entries []string, expand Expand
 }
 
 // hasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
+// For a leader, members from an earlier run count too, because the last server of a cluster works without them.
 // It waits until members remembered from an earlier run have answered or failed.
 func (n *Node) hasMetOthers(ctx context.Context) bool {
 	for {
@@ -109,6 +110,9 @@ func (n *Node) hasMetOthers(ctx context.Context) bool {
 			met, _ = n.WAN.Met()
 		}
 		if met || n.Config().Server && !n.IsLeader() && n.IsServed() {
+			return true
+		}
+		if n.IsLeader() && len(n.LAN.MembersAndPruned()) > 1 {
 			return true
 		}
 		if !waiting {
