@@ -206,6 +206,7 @@ var actions = map[string]map[string]action{
 		"challenge":      (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
 		"lose-servers":   (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
 		"second-cluster": (*cluster).secondCluster,  // it has the join name, while At is cut off for Time
+		"lossy-handover": (*cluster).lossyHandover,  // the leader hands over on a bad link, during writes
 		"wipe":           (*cluster).wipe,           // At loses its data
 		"outlast":        (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},
