@@ -19,6 +19,19 @@ func (d *CheckDefinition) HasOnlyPath() bool {
 	return d.Foreign == nil && strings.HasPrefix(d.HTTP, "/")
 }
 
+// SendsSecret reports whether a probe may give its target a secret: a header, a body, a client certificate, or a token
+// in its URL. Any header but Host counts, because a name such as X-Key does not tell.
+func (d *CheckDefinition) SendsSecret() bool {
+	for name := range d.Header {
+		if !strings.EqualFold(name, "Host") {
+			return true
+		}
+	}
+
+	hasToken := HideURLTokens(d.HTTP) != d.HTTP
+	return hasToken || d.Body != "" || d.TLSCertFile != ""
+}
+
 // validatePath validates the value of a check that has only a path.
 func (d *CheckDefinition) validatePath(p *Problems) {
 	if strings.HasPrefix(d.HTTP, "//") {
@@ -50,7 +63,7 @@ func (d *CheckDefinition) Warnings() Problems {
 
 // wholeURLAdvice says what to write where a path cannot work.
 func (d *CheckDefinition) wholeURLAdvice() string {
-	return fmt.Sprintf("write a whole URL, such as %q", "http://HOST:PORT"+d.HTTP)
+	return fmt.Sprintf("write a whole URL, such as %q", "http://HOST:PORT"+HideURLTokens(d.HTTP))
 }
 
 // ValidateCheck returns why a check cannot belong to the service: it has only a path, and the service does not say where
@@ -62,12 +75,13 @@ func (d *ServiceDefinition) ValidateCheck(c *CheckDefinition) Problems {
 
 	var p Problems
 	id := cmp.Or(d.ID, d.Name)
+	path := HideURLTokens(c.HTTP) // the check may be a file's, and the reader a program that registers
 	switch {
 	case d.Port == 0 && len(d.Ports) == 0:
-		p.add("http", "%q is only a path, and service %q has no port; give it one, or %s", c.HTTP, id, c.wholeURLAdvice())
+		p.add("http", "%q is only a path, and service %q has no port; give it one, or %s", path, id, c.wholeURLAdvice())
 	case d.Address != "" && d.ownHost() == "":
 		p.add("http", "%q is only a path, and DNS hands out no address for service %q; give it an IP address or a host name, or %s",
-			c.HTTP, id, c.wholeURLAdvice())
+			path, id, c.wholeURLAdvice())
 	}
 	return p
 }
@@ -75,12 +89,17 @@ func (d *ServiceDefinition) ValidateCheck(c *CheckDefinition) Problems {
 // URLOf returns the URL for the path of a check, if the service runs on a node. The definition must be normalized, and
 // the check must pass [ServiceDefinition.ValidateCheck].
 func (d *ServiceDefinition) URLOf(path string, n *Node) string {
+	return "http://" + d.HostPort(n) + path
+}
+
+// HostPort returns the address and port that DNS hands out for a normalized service on a node.
+func (d *ServiceDefinition) HostPort(n *Node) string {
 	host := d.ownHost()
 	if host == "" {
 		host = hostInDNS(n.Address, n.TaggedAddresses[TaggedLANIPv4], n.TaggedAddresses[TaggedLANIPv6])
 	}
 
-	return "http://" + net.JoinHostPort(host, strconv.Itoa(d.Port)) + path
+	return net.JoinHostPort(host, strconv.Itoa(d.Port))
 }
 
 // ownHost returns what DNS hands out for the service instead of its node's address, or "".

@@ -97,6 +97,7 @@ func (s *Store) finishStartup(waiting []*check, incomplete bool) {
 // admitConfig validates definitions and returns them as a table. The error lists every problem.
 func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (*table, error) {
 	t := newTable()
+	node := s.cfg.Node()
 	var errs []error
 	addCheck := func(d catalog.CheckDefinition, attached bool) {
 		if first := t.checks[d.ID]; first != nil {
@@ -104,7 +105,12 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 				d.ID, owner(d.ServiceID), owner(first.def.ServiceID)))
 			return
 		}
-		t.setCheck(d.ID, &check{def: d, from: fromConfig, attached: attached})
+
+		c := &check{def: d, from: fromConfig, attached: attached}
+		if v := t.services[d.ServiceID]; v != nil {
+			c.fileAddress = v.def.HostPort(&node)
+		}
+		t.setCheck(d.ID, c)
 	}
 	for _, def := range services {
 		n, err := s.admitService(def, fromConfig)

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"slices"
 
 	"muster/catalog"
@@ -34,8 +35,34 @@ func (s *Store) targetOf(c *check, node *catalog.Node) target {
 	if problems := owner.def.ValidateCheck(&c.def); len(problems) > 0 {
 		return target{lacking: problems[0].Message}
 	}
+	if why := c.whyNotAt(owner.def.HostPort(node)); why != "" {
+		return target{lacking: why}
+	}
 
 	return target{url: owner.def.URLOf(c.def.HTTP, node)}
+}
+
+// whyNotAt returns why a check must not follow its service to a host:port, or "" if it may. A file's secret goes only to
+// the address and port that the files give the service.
+//
+// Suppose a file has web, and a check with an Authorization header. Whoever may register web can register it again with
+// an address of their own, and the file's check stays. Its next probe would hand them the header. Another port of this
+// host is no safer, because any user can listen there.
+//
+// A service that is in no file has no such address. The one that it has at a reload or a start will not do, because a
+// registration or a container's label has chosen that too.
+func (c *check) whyNotAt(address string) string {
+	if c.from != fromConfig || !c.def.SendsSecret() || address == c.fileAddress {
+		return ""
+	}
+
+	// `muster why` shows only 160 characters.
+	if c.fileAddress == "" {
+		return "the check may send a secret, and its service is in no file; " +
+			"define the service in one, or give the check a whole URL"
+	}
+	return fmt.Sprintf("the check may send a secret, and a registration moved its service from %s to %s; "+
+		"reload, or change its file", c.fileAddress, address)
 }
 
 // probe returns the definition that the prober gets.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
@@ -297,6 +298,9 @@ func (s *Store) publishCheck(node *catalog.Node, id string, c *check, now time.T
 	}
 	if old == nil && catalog.IsTagCheck(id) {
 		st.role = st.role.started(st.row.Status, s.copyIndex())
+	}
+	if old != nil && !runs && catalog.IsTagCheck(id) { // a break in its claim, like a probe without a reply
+		st.role = s.roleAfter(old, health.Result{Status: catalog.Critical})
 	}
 	s.states[id] = st
 	s.journal.save(st, false)

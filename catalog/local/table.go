@@ -41,6 +41,15 @@ type check struct {
 	deadline time.Time
 	// ended is set for a drain that only waits for probes.
 	ended *drainEnd
+	// fileAddress is the host:port that the config files give the service of a file's check. It is empty if no file has
+	// that service. See [check.whyNotAt].
+	fileAddress string
+}
+
+// sameAs reports whether registering other in place of c changes nothing.
+func (c *check) sameAs(other *check) bool {
+	sameOrigin := c.from == other.from && c.attached == other.attached && c.fileAddress == other.fileAddress
+	return sameOrigin && c.until.Equal(other.until) && reflect.DeepEqual(c.def, other.def)
 }
 
 // table holds registrations by ID.
@@ -132,7 +141,7 @@ func (e *edit) putService(s *service) {
 
 func (e *edit) putCheck(c *check) {
 	old := e.check(c.def.ID)
-	if old != nil && old.from == c.from && old.attached == c.attached && old.until.Equal(c.until) && reflect.DeepEqual(old.def, c.def) {
+	if old != nil && old.sameAs(c) {
 		return
 	}
 	e.markOwner(old)
