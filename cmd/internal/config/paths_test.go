@@ -20,3 +20,22 @@ func TestAPathInAnotherFileThanItsService(t *testing.T) {
 		}
 	}
 }
+
+func TestASecretForAServiceInNoFileGetsAWarning(t *testing.T) {
+	for _, c := range []struct {
+		name, keys, service string
+		warns               bool
+	}{
+		{"a path and a body", `"http": "/", "body": "x"`, `{}`, true},
+		{"its service is in a file", `"http": "/", "body": "x"`, `{"service": {"name": "web", "port": 80}}`, false},
+		{"a whole URL", `"http": "http://192.0.2.1/", "body": "x"`, `{}`, false},
+		{"no secret", `"http": "/"`, `{}`, false},
+	} {
+		check := file{"a.json", `{"check": {"id": "health", "service_id": "web", ` + c.keys + `}}`}
+		warnings, _ := Validate([]string{write(t, check, file{"b.json", c.service})})
+
+		if strings.Contains(strings.Join(warnings, "\n"), "may send a secret") != c.warns {
+			t.Errorf("%s: the warnings are %q, want one about the secret: %t", c.name, warnings, c.warns)
+		}
+	}
+}
