@@ -131,6 +131,7 @@ func (c *check) applyResult(res attempt, seen time.Time, by trigger) (counted bo
 		c.socket = c.socket.after(c.listener)
 	}
 	if c.thresholds.fast {
+		c.noteRestartDuringProbe(seen)
 		c.slowness.probed(res, c.state.status, seen)
 		c.rateLimited = res.RateLimited
 	}

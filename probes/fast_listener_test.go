@@ -49,15 +49,30 @@ func TestAClosedSocketNeedsNoSecondProbe(t *testing.T) {
 	}
 }
 
+// A prompt program begins to take 2 s, and is restarted some time after that.
 func TestARestartWithoutAFailureSetsANewPace(t *testing.T) {
+	replaceSocket := func(h *fakeHost, _ *Runner) { h.set(catalog.Passing, 2) }
+	endDrain := func(_ *fakeHost, r *Runner) { r.Recheck("c") }
+	deploy := func(h *fakeHost, r *Runner) {
+		replaceSocket(h, r)
+		advance(5 * time.Second)
+		endDrain(h, r)
+	}
+
 	for _, c := range []struct {
 		name    string
+		after   time.Duration
 		restart func(*fakeHost, *Runner)
-		want    catalog.Condition // after 20 s
+		want    catalog.Condition // 20 s later
 	}{
-		{"no restart", func(*fakeHost, *Runner) {}, health.Late},
-		{"the socket is replaced", func(h *fakeHost, _ *Runner) { h.set(catalog.Passing, 2) }, ""},
-		{"a drain ends", func(_ *fakeHost, r *Runner) { r.Recheck("c") }, ""},
+		{"no restart", 0, func(*fakeHost, *Runner) {}, health.Late},
+		{"the socket is replaced", 0, replaceSocket, ""},
+		{"a drain ends", 0, endDrain, ""},
+		{"a drain ends after slow probes of the new program", 0, deploy, ""},
+		{"the watch sees the new socket during the first slow probe", 1500 * time.Millisecond, replaceSocket, ""},
+		{"a drain ends during the first slow probe", 1500 * time.Millisecond, endDrain, ""},
+		{"the socket of a slow program is replaced", 10 * time.Second, replaceSocket, health.Late},
+		{"the drain of a slow program ends", 10 * time.Second, endDrain, health.Late},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := &fakeHost{status: catalog.Passing, sockets: []socketID{1}}
@@ -66,6 +81,8 @@ func TestARestartWithoutAFailureSetsANewPace(t *testing.T) {
 			h.mu.Lock()
 			h.delay = 2 * time.Second
 			h.mu.Unlock()
+			advance(c.after)
+
 			c.restart(h, r)
 			advance(20 * time.Second)
 

@@ -31,6 +31,7 @@ type slowness struct {
 
 	durations []time.Duration // of the latest successful probes, oldest first
 	overdue   bool            // the running probe is overdue
+	wasSlow   bool            // the last successful probe was overdue
 	restarted bool            // the program may be a new one, and has not shown the usual pace yet
 }
 
@@ -72,8 +73,16 @@ func (s *slowness) roughlyUsual() time.Duration {
 	return max(step, s.usual().Round(step))
 }
 
-// restart notes that the program may have been replaced.
+// restart notes that the program may have been replaced. That shortens the wait for a new pace only if the program was
+// prompt before. A short wait that has begun goes on.
+//
+// A restart is what operators try first on a slow instance, and it often does not help. If the same 5 s counted as usual
+// afterwards, the instance would return to DNS. Of a slow pair, it would even push its partner out.
 func (s *slowness) restart(now time.Time) {
+	if s.wasSlow {
+		return
+	}
+
 	s.restarted = true
 	s.since = now
 }
@@ -89,6 +98,8 @@ func (s *slowness) probed(a attempt, status catalog.Status, now time.Time) {
 	case succeeded(a.Status) && s.hasLasted(now) && a.showsPace():
 		s.durations = nil
 		s.learn(a)
+	case succeeded(a.Status):
+		s.wasSlow = true
 	case a.Refused:
 		// The watch sees no socket on another host, or behind NAT. A reset is no restart: an overloaded instance is
 		// often slow and resets some connections, and must stay out.
@@ -112,6 +123,7 @@ func (s *slowness) hasLasted(now time.Time) bool {
 // learn counts a successful probe as a usual one.
 func (s *slowness) learn(a attempt) {
 	s.slow = false
+	s.wasSlow = false
 	s.restarted = false
 
 	if a.showsPace() || len(s.durations) == 0 {
@@ -128,6 +140,14 @@ func (c *check) noteRestart() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.slowness.restart(time.Now())
+}
+
+// noteRestartDuringProbe notes a restart that the schedule sees only after the probe that has just ended. That probe may
+// be the first of a slower version, and must not count as slowness from before the restart. The caller holds mu.
+func (c *check) noteRestartDuringProbe(now time.Time) {
+	if len(c.listener.changes()) > 0 || len(c.recheck) > 0 {
+		c.slowness.restart(now)
+	}
 }
 
 // stillWaiting reports a fast check as slow once its running probe is overdue. Its status and output stay.
