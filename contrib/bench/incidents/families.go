@@ -20,6 +20,7 @@ var Families = []Family{
 	{"weak host", ofSome(weakHost)},
 	{"pauses", pauses},
 	{"deployment", deployment},
+	{"futile restart", futileRestart},
 	{"mixture", mixture},
 	{"shared errors", sharedErrors},
 	{"shared slowness", sharedSlowness},
@@ -124,6 +125,20 @@ func deployment(g *generator) {
 			g.add(n, f.later(at))
 		}
 	}
+}
+
+// futileRestart restarts a slow instance, which stays slow. Now and then it is the /health of all that is slow.
+func futileRestart(g *generator) {
+	slow := g.lasting(fault{kind: delays, share: 1, delay: g.seconds(1.5, 8)}, 60, 110)
+	if g.chance(0.3) {
+		slow.onlyProbes = true
+		g.addToAll(slow)
+	} else {
+		g.add(0, slow)
+	}
+
+	restart := fault{kind: closed, to: g.seconds(0.5, 5)}
+	g.add(0, restart.later(slow.from+g.seconds(10, 30)))
 }
 
 // mixture lets an instance fail while another one has a partial fault, or while all have a little of one.

@@ -23,6 +23,8 @@ var goals = []goal{
 	noisyResets,
 	{"a pair sheds load with 503: lost, against no check", sheddingPair, againstNoCheck, 1.25},
 	{"a new version whose /health takes 2 s: seconds out of DNS", slowerVersion, secondsOut, 45},
+	{"one of three takes 5 s, also after a restart: seconds in DNS", slowDespiteRestart, secondsInDNS, 3},
+	{"a pair takes 2 s, and one is restarted: its partner's seconds out of DNS", slowPairWithRestart, secondsOut, 1},
 }
 
 var noisyResets = goal{
@@ -89,6 +91,24 @@ func slowerVersion(seed uint64) *Incident {
 		{kind: closed, to: sec},
 		{kind: delays, share: 1, delay: 2 * sec, onlyProbes: true, from: sec, to: never},
 	}
+	return in
+}
+
+func slowDespiteRestart(seed uint64) *Incident {
+	in := three(seed, 90*sec)
+	in.faults[0] = []fault{
+		{kind: delays, share: 1, delay: 5 * sec, to: never},
+		{kind: closed, from: 20 * sec, to: 21 * sec},
+	}
+	return in
+}
+
+func slowPairWithRestart(seed uint64) *Incident {
+	slow := fault{kind: delays, share: 1, delay: 2 * sec, to: never}
+	restart := fault{kind: closed, from: 20 * sec, to: 21 * sec}
+
+	in := three(seed, 90*sec)
+	in.faults = [][]fault{{slow}, {slow, restart}}
 	return in
 }
 
