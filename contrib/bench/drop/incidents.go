@@ -47,17 +47,25 @@ var incidents = []incident{
 		gauges: []*gauge{lostRequests},
 	},
 	{
+		// A fault falls anywhere between two probes, so the mean time of seven copies can be off by 0.2 s. These copies
+		// have no callers, which makes many of them cheap.
+		name: "errors", title: "one of three answers 503, without callers",
+		instances: 3, affected: 1, fault: fault{errorShare: 1},
+		window: 15 * time.Second, copies: 71,
+		gauges: []*gauge{timeUntilOut},
+	},
+	{
 		name: "one", title: "one of three answers 503",
 		instances: 3, affected: 1, fault: fault{errorShare: 1},
 		window: 30 * time.Second, rate: 10, copies: 7,
-		gauges:   []*gauge{lostRequests, timeUntilOut},
+		gauges:   []*gauge{lostRequests},
 		variants: []variant{threshold},
 	},
 	{
 		name: "two", title: "two of three answer 503",
 		instances: 3, affected: 2, fault: fault{errorShare: 1},
 		window: 30 * time.Second, rate: 10, copies: 7,
-		gauges: []*gauge{lostRequests, timeUntilOut},
+		gauges: []*gauge{lostRequests},
 	},
 	{
 		name: "hang", title: "one of three hangs",

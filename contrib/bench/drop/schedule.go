@@ -19,6 +19,8 @@ import (
 const (
 	// slowInterval is the usual interval of Consul's checks.
 	slowInterval = 10 * time.Second
+	// minSlot keeps the many copies of a short incident from overloading the machine when that runs alone.
+	minSlot = 2 * time.Second
 	// firstEpisodePort is above the ports of the other parts, and below those of outgoing connections.
 	firstEpisodePort = 20000
 )
@@ -80,6 +82,7 @@ func schedule(picked []incident, programs []*program, o options) []*episode {
 
 		// The copies spread over the time that the longest incident takes anyway, which keeps the load even.
 		slot := (longest - in.window + slowInterval) / time.Duration(in.copies)
+		slot = max(slot, minSlot)
 
 		for n := range in.copies {
 			seed := rng.Uint64()
