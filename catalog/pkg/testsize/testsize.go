@@ -5,7 +5,7 @@
 //	go test              default
 //	go test -tags full   full
 //
-// The gate runs the default size, and the full size of each package whose tests import this one.
+// The gate runs the default size, and the full size of each test that has one; see contrib/test/full.sh.
 package testsize
 
 import "testing"

@@ -77,6 +77,10 @@ func TestScenarios(t *testing.T) {
 
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
+			if testsize.Full { // the smaller sizes run beside other packages, and must need little memory
+				t.Parallel()
+			}
+
 			file := filepath.Join("testdata", name+".plan")
 			text, err := os.ReadFile(file)
 			if err != nil {
