@@ -62,6 +62,7 @@ func (c *check) restore(status catalog.Status) {
 	c.socket.id = p.Socket
 	if p.Usual > 0 {
 		c.slowness.durations = []time.Duration{p.Usual}
+		c.slowness.wasSlow = true // the journal does not say, and a reboot must not make a slow instance sound
 	}
 
 	// The caller may not have taken the status of a gap.

@@ -1,6 +1,7 @@
 package probes
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -109,4 +111,42 @@ func TestDeadlineSurvivesRestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An instance that was prompt takes 2 s, and a reboot does not help. The agent is back before the program.
+func TestARebootMakesNoSlowInstanceSound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &recorder{}
+		dir := t.TempDir()
+
+		// boot runs the agent for a minute, and returns its last report. The first five probes differ from the others.
+		boot := func(first probe) report {
+			probes := 0
+			reply := func(ctx context.Context, def *catalog.CheckDefinition) Result {
+				probes++
+				if probes <= 5 {
+					return first(ctx, def)
+				}
+				return (&spy{takes: 2 * time.Second}).probe(ctx, def)
+			}
+
+			r, kill := restartable(t, dir, o, reply)
+			r.kinds[catalog.KindHTTP] = periodic(10*time.Second, stateless(reply))
+			r.Reconcile([]catalog.CheckDefinition{fastCheck("c")}, map[string]catalog.Status{"c": catalog.Passing})
+			advance(time.Minute)
+
+			reports := o.take()
+			dir = kill()
+			return reports[len(reports)-1]
+		}
+		refused := func(context.Context, *catalog.CheckDefinition) Result {
+			return Result{Status: catalog.Critical, Unanswered: true, Refused: true}
+		}
+
+		before := boot((&spy{}).probe)
+		after := boot(refused)
+		if before.condition != health.Late || after.condition != health.Late {
+			t.Errorf("the condition is %q before the reboot and %q after it, want late for both", before.condition, after.condition)
+		}
+	})
 }

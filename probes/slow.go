@@ -31,7 +31,7 @@ type slowness struct {
 
 	durations []time.Duration // of the latest successful probes, oldest first
 	overdue   bool            // the running probe is overdue
-	wasSlow   bool            // the last successful probe was overdue
+	wasSlow   bool            // the last successful probe was overdue, or may have been
 	restarted bool            // the program may be a new one, and has not shown the usual pace yet
 }
 
