@@ -13,8 +13,8 @@ import (
 	"muster/consensus/gossip"
 )
 
-// Join keeps trying to join a pool until that works. It returns an error if the attempts are used up, and no other agent
-// has found this one either.
+// Join keeps trying to join a pool until that works. It returns an error if the attempts are used up, and this agent
+// has met no other.
 func (n *Node) Join(ctx context.Context, pool *gossip.Pool, settings config.Pool, addresses func() []string, log *slog.Logger) error {
 	err := pool.JoinForever(ctx, addresses, settings.RetryInterval, settings.RetryMax)
 	if err == nil {
@@ -24,7 +24,7 @@ func (n *Node) Join(ctx context.Context, pool *gossip.Pool, settings config.Pool
 	case ctx.Err() != nil:
 		return nil
 	case met:
-		log.Warn("no address to join answers; this agent continues because others have found it", "tried", settings.Join, "error", err)
+		log.Warn("no address to join answers; this agent continues because it has met others", "tried", settings.Join, "error", err)
 		return nil
 	}
 	log.Error("no other agent found, giving up", "tried", settings.Join, "error", err)
