@@ -89,5 +89,5 @@ notices_early_end() {
 # The command prints its first line when the drain has begun.
 end_drain_at_first_line() { read -r && end_maintenance c1 fast1 && cat; }
 
-# 0.4.0 ends a drain without waiting for a probe.
-old_waits_after_drain() { [ "$release" != 2f50c71c ]; }
+# Below level 9, slow and flaky rank alike.
+old_ranks_alike() { [ "$old_level" -lt 9 ]; }

@@ -26,7 +26,7 @@ remove_hosts() {
 # set_up_host HOST init|enroll
 set_up_host() { MUSTER=${program[old]} set_up "$@" >"$work/$1.out" 2>>"$tmp/$1.log"; }
 
-# server_invitation HOST and client_invitation HOST: from the first server of a datacenter. 8318bdb5 prints no JSON.
+# server_invitation HOST and client_invitation HOST: from the first server of a datacenter.
 server_invitation() { grep -o 'muster1_[^ ]*' "$work/$1.out" | sed -n 1p; }
 client_invitation() { grep -o 'muster1_[^ ]*' "$work/$1.out" | sed -n 2p; }
 

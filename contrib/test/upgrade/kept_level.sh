@@ -137,10 +137,9 @@ last_log_index() { request s1 /v1/agent/self | jq -er .Stats.raft.last_log_index
 # contents prints what the servers and a client hold, without the rows that the load or the faults change.
 contents() {
   local path
-  for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/hosts; do
+  for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/{hosts,invitations}; do
     request s1 "/v1/$path" | jq -S 'walk(if type == "object" then del(.Remaining) else . end)'
   done
-  request s1 /v1/operator/enrolment/invitations | jq -S 'del(.[].Created)' # 0.4.0 stores that field, but does not show it
   read_json s1 /v1/catalog/service/pool '.[] | [.Node, .ServiceID, .ServiceAddress] | @tsv'
   request c1 /v1/agent/services | jq -S .
   read_json c1 /v1/agent/checks '.[] | select(.ServiceName != "fast") | [.CheckID, .Status] | @tsv'

@@ -87,7 +87,6 @@ use_new_level_beside_old_client() {
   await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
 }
 
-# Up to 0.5.0, slow and flaky rank alike. So an old client keeps all three instances, because two are slow or flaky.
 hang_beside_flaky_instance() {
   local host before
   step 'a hang beside a flaky instance leaves the answers of new agents, and the zone'
@@ -104,9 +103,13 @@ hang_beside_flaky_instance() {
   is 3 read_json s1 '/v1/health/service/fast?passing' length
   resume_load
 
-  step 'an old client ranks both alike, and leaves out each of them alone'
+  step 'an old client ranks both by its own rules, and leaves out each of them alone'
   expect_no_alarm c1 c2
-  is 3 count_addresses c2 fast.service
+  if old_ranks_alike; then
+    is 3 count_addresses c2 fast.service # all stay, because two of three are slow or flaky
+  else
+    is '192.0.2.2 192.0.2.3' query c2 fast.service
+  fi
   is 192.0.2.3 query c2 first.fast.service
   is 192.0.2.3 query c2 second.fast.service
 }
@@ -124,7 +127,11 @@ mix_commands_and_agents() {
   is 'service:fast1 service:fast2' late_checks at_old c1
   drain_and_return at_old c1 fast3
 
-  is 'fast1 fast2 fast3' answered at c2
+  if old_ranks_alike; then
+    is 'fast1 fast2 fast3' answered at c2
+  else
+    is 'fast2 fast3' answered at c2
+  fi
   is passing json '.[].Status' at c2 checks -service web
   drain_and_return at c2 web
   expect_web s1
@@ -132,19 +139,13 @@ mix_commands_and_agents() {
 
 take_waiting_agent_back() {
   step 'an agent goes back while one instance is flaky, and another waits after a drain'
-  if old_waits_after_drain; then
-    await 60 'the old command notices that its drain has ended' notices_early_end at_old
-  else
-    drain_and_return at c1 fast1
-  fi
+  await 60 'the old command notices that its drain has ended' notices_early_end at_old
   is true maintenance_of c1 fast1 .DrainOver
   is fast1 waiting at s1
   is 'fast1=slow fast2=relapse' causes at s1
 
   switch c1 old
-  if old_waits_after_drain; then
-    await 60 'the new command notices that its drain has ended' notices_early_end at
-  fi
+  await 60 'the new command notices that its drain has ended' notices_early_end at
 
   heal_fast_service
   is '' causes at s1
