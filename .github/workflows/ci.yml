@@ -19,7 +19,7 @@ jobs:
     outputs:
       stages: ${{ steps.list.outputs.stages }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -41,11 +41,11 @@ jobs:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
         exclude: [{stage: systemd}, {stage: automation}, {stage: guides}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # upgrades start from the commits of earlier releases
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --global --add safe.directory '*'
@@ -63,15 +63,15 @@ jobs:
       matrix:
         stage: [systemd, automation, guides, containers, sources, bridges, pod]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.26'
           cache: false # root has its own
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: sudo git config --system --add safe.directory '*'
