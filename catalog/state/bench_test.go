@@ -140,7 +140,7 @@ func onHost(i int) *command.Register {
 	id, port := fmt.Sprintf("%s-%d", name, i%10), 20000+i%10
 	r := &command.Register{
 		Node: catalog.Node{
-			ID: fmt.Sprintf("%08x-4b7e-4c1a-9f52-%012x", host*2654435761&0xffffffff, host), Name: fmt.Sprintf("host-%05d", host), Address: ip, Datacenter: "dc1",
+			ID: fmt.Sprintf("%08x-4b7e-4c1a-9f52-%012x", uint32(host)*2654435761, host), Name: fmt.Sprintf("host-%05d", host), Address: ip, Datacenter: "dc1",
 			TaggedAddresses: map[string]string{"lan": ip, "lan_ipv4": ip, "wan": ip, "wan_ipv4": ip},
 			Meta:            map[string]string{catalog.MetaObserves: "100"},
 		},

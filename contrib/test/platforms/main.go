@@ -13,7 +13,8 @@ import (
 )
 
 // platforms are the supported targets besides linux/amd64. contrib/docs/run/install.md lists them.
-var platforms = []string{"linux/arm64", "darwin/arm64", "freebsd/amd64", "windows/amd64"}
+// linux/arm has no release. It stands for the machines whose int has 32 bits, where a large constant does not compile.
+var platforms = []string{"linux/arm64", "linux/arm", "darwin/arm64", "freebsd/amd64", "windows/amd64"}
 
 // selections returns the arguments of "go list" for each build that must work on a system.
 func selections(system string) [][]string {

@@ -48,6 +48,24 @@ func TestFindsErrorsOfAnotherSystem(t *testing.T) {
 	}
 }
 
+func TestFindsConstantsThatOverflow32Bits(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("GOWORK", "off")
+	writeFiles(t, map[string]string{
+		"go.mod": "module example\n\ngo 1.26\n",
+		"a.go":   "package a\n\nfunc hash(i int) int { return i * 2654435761 }\n",
+	})
+
+	if err := check(newTrees(), "linux/arm64"); err != nil {
+		t.Errorf("the constant fits 64 bits, but the check says: %v", err)
+	}
+
+	err := check(newTrees(), "linux/arm")
+	if err == nil || !strings.Contains(err.Error(), "overflows int") {
+		t.Errorf("the check for 32 bits returns %v, want an overflow", err)
+	}
+}
+
 func writeFiles(t *testing.T, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
