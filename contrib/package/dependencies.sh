@@ -26,8 +26,16 @@ identify() {
   done < <(licence_files "$1") | sort -u | paste -sd,
 }
 
+# linked_modules reads the output of "go version -m". There, a line with "=>" replaces the module of the line before it.
+linked_modules() {
+  awk '
+    $1 == "dep" || $1 == "mod" { n++; own = ($2 == "muster") }
+    ($1 == "dep" || $1 == "mod" || $1 == "=>") && !own { linked[n] = $2 "@" $3 }
+    END { for (n in linked) print linked[n] }' | sort -u
+}
+
 built=$(go version -m "$@")
-mapfile -t modules < <(awk '($1 == "dep" || $1 == "mod") && $2 != "muster" {print $2 "@" $3}' <<<"$built" | sort -u)
+mapfile -t modules < <(linked_modules <<<"$built")
 directories=$(go mod download -C / -json "${modules[@]}" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
 mapfile -t directories <<<"$directories"
 [ ${#directories[@]} = ${#modules[@]} ] || { echo "$0: Go did not find every module" >&2; exit 1; }
