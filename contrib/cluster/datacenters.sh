@@ -183,7 +183,8 @@ names() {
   await_across 'us is back' '10.66.2.9 10.66.3.9' 10.66.2.9
   touch "$tmp/done"
   wait $client
-  ! has -v '^10\.66\.' "$tmp/replies" || fail "queries failed: $(sort "$tmp/replies" | uniq -c)"
+  [ -s "$tmp/replies" ] || fail 'no query was sent'
+  has_no -v '^10\.66\.' "$tmp/replies" || fail "queries failed: $(sort "$tmp/replies" | uniq -c)"
   echo "ok: $(wc -l <"$tmp/replies") queries, 0 failed"
 }
 

@@ -197,5 +197,5 @@ hang "$(leader)"
 disconnect four
 disconnect "$(leader)"
 
-! grep -H misconfigured "$tmp"/*.log >&2 || fail 'an agent reports a misconfigured network'
+has_no -H misconfigured "$tmp"/*.log || fail 'an agent reports a misconfigured network'
 echo "passed in ${SECONDS}s"

@@ -48,7 +48,7 @@ spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.p
 promql() { curl -sSf "http://$net.9:9090/api/v1/query" --data-urlencode "query=$1"; }
 value() { promql "$1" | jq -r '.data.result[].value[1]'; }
 # series QUERY LABEL...: prints these labels of each series of the result.
-series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}" || echo 'no answer'; }
+series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}"; }
 rule_health() { curl -sSf "http://$net.9:9090/api/v1/rules" | jq -r '[.data.groups[].rules[] | .lastError // .health] | unique[]'; }
 # panel TITLE JOB: prints the queries of the dashboard's panels whose title matches.
 panel() {

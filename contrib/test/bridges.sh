@@ -117,7 +117,19 @@ check_containers() {
   check "$1: a network of the user's" "$found" "$(lookups --network shop)"
 }
 
-succeeds() { if "$@" >"$tmp/output" 2>&1; then echo yes; else echo no; fi; }
+# succeeds COMMAND...: prints yes or no. With an exit code from 125 up, the command has not run to its end.
+succeeds() {
+  local status=0
+  capture "$@" || status=$?
+
+  if [ $status = 0 ]; then
+    echo yes
+  elif [ $status -lt 125 ]; then
+    echo no
+  else
+    echo "exit code $status"
+  fi
+}
 listens_at_bridge() { on_host ss -Hlntu "src $gateway:53" | wc -l; }
 waits_for_bridge() { muster doctor -format json | jq --arg at "$gateway:53" 'any(.. | strings; contains("waits for dns-containers " + $at))'; }
 
@@ -140,14 +152,15 @@ firewall() {
 printed() { if grep -qF -- "$1" "$tmp/output"; then echo yes; else cat "$tmp/output"; fi; }
 
 step 'the recipe'
-check 'before it, nothing listens at the bridge' 0 "$(listens_at_bridge)"
+check_output 'before it, nothing listens at the bridge' 0 listens_at_bridge
 muster resolver plan -containers
 muster resolver apply -containers
 stop_engine
 start_engine
 engine network create shop >/dev/null # after the agent has bound its address
 check_containers 'after apply'
-check 'a second apply changes nothing' '' "$(muster resolver apply -containers | grep -E '^(wrote|replaced|Left)')"
+changes_of_apply() { muster resolver apply -containers | matches -E '^(wrote|replaced|Left)'; }
+check_output 'a second apply changes nothing' '' changes_of_apply
 
 step 'what stays closed'
 run idle "${on_default[@]}" "$image" sleep 1000
@@ -190,7 +203,7 @@ done
 
 step 'undo'
 muster resolver undo -containers
-check 'files of the recipe' '' "$(find /etc/muster.d /etc/docker -name '*resolver*' -o -name 'daemon.json*')"
+check_output 'files of the recipe' '' find /etc -regextype egrep -regex '/etc/(muster.d|docker)/.*(resolver|daemon.json).*'
 kill -HUP "${running[-1]}"
 check_within 10 'sockets at the bridge after a reload' 0 listens_at_bridge
 
@@ -203,8 +216,8 @@ if [ "$ENGINE" = docker ]; then
   check "nor does the host's network" "$found" "$(lookups --network host)"
   check 'apply succeeds' no "$(succeeds muster resolver apply -containers)"
   check 'it names the rule of ufw' yes "$(printed "ufw allow to $gateway port 53")"
-  check 'it leaves daemon.json alone' '' "$(find /etc/docker -name 'daemon.json*')"
-  check 'it leaves no link behind' '' "$(on_host ip -o link show master docker0)"
+  check_output 'it leaves daemon.json alone' '' find /etc -path '/etc/docker/daemon.json*'
+  check_output 'it leaves no link behind' '' on_host ip -o link show master docker0
 
   read -ra rule < <(grep -o 'iptables [^"]*' "$tmp/output")
   on_host "${rule[@]}"

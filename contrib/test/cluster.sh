@@ -49,5 +49,5 @@ kill "$run"
 status=0
 wait "$run" || status=$?
 [ $status = 143 ] || fail "run.sh exits with $status after SIGTERM, want 143"
-! curl -s -o /dev/null "http://$net.4:8500/v1/status/leader" || fail 'an agent is still running'
+exits 7 curl -s -o /dev/null "http://$net.4:8500/v1/status/leader" || fail 'an agent is still running'
 echo 'cluster test passed'

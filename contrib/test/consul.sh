@@ -121,7 +121,10 @@ reload() {
   "$MUSTER" reload -http-addr "$net.1:8510" -token-file muster.token >/dev/null
   await 60 'the reload' sync_is_not_since "$before"
 }
-sync_is_not_since() { [ "$(sync_status .Since)" != "$1" ]; }
+sync_is_not_since() {
+  local since
+  since=$(sync_status .Since) && [ "$since" != "$1" ]
+}
 start_muster_server() { port[muster]=85${1}0; start muster 1 "$@"; await 60 "muster's server" put muster kv/up 1; on muster DELETE kv/up >/dev/null; }
 start_consul_server() { start consul 1 0; await 60 "Consul's server" on consul GET acl/policies; }
 
@@ -131,7 +134,7 @@ report_forever() { while sleep 0.5; do as_program agent/check/pass/service:api 2
 
 # at_h3 SIDE METHOD PATH [BODY]: sends a request to the agent that has the standard port on h3.
 at_h3() { curl -sSf -X "$2" -H "X-Consul-Token: ${secret[$1]}" ${4:+-d "$4"} "http://$net.3:8500/v1/$3"; }
-lookup() { dig "@$net.1" -p "$1" +short +tries=1 +time=3 "$2.service.consul"; }
+lookup() { dig "@$net.1" -p "$1" +short +tries=1 +time=3 "$2.service.consul" "${@:3}"; }
 
 # register_oddities gives h3 what Consul's data directory does not tell: tags from the catalog, and a service whose token is gone.
 register_oddities() {
@@ -152,10 +155,10 @@ check_adoption() {
   is h3 field muster catalog/service/redis Node
   is "$net.3" lookup "$1" job
   is "$net.3" lookup "$1" primary.redis
-  is '' lookup "$1" replica.redis
+  is NXDOMAIN response lookup "$1" replica.redis
   at_h3 muster GET agent/self | jq -e '.Stats.acl["gone token of job"]' >/dev/null || fail 'doctor would not say that the token of job is gone'
   at_h3 muster PUT agent/check/fail/service:job
-  is '' lookup "$1" job
+  is NXDOMAIN response lookup "$1" job
   deregister_oddities muster
   is '' field muster catalog/service/job Node
   curl -sSf "http://$net.3:8500/v1/kv/app/color" >/dev/null || fail "Consul's saved default token is lost"
@@ -288,7 +291,7 @@ phase '1 again, and import'
 start_muster_server 1 "$(syncing '"app/", "vault/", "first/"' '"second/"')"
 put muster agent/service/deregister/new ''
 await_sync current
-if compare -prefix app/ >/dev/null; then fail 'compare misses the queries and ACLs that muster lacks'; fi
+exits 1 compare -prefix app/ >/dev/null || fail 'compare misses the queries and ACLs that muster lacks'
 start_writer consul first
 start_writer muster second
 save early.snap
@@ -369,7 +372,7 @@ import -overwrite >/dev/null
 for prefix in first second; do stop_writer $prefix consul muster; done
 await 60 'the program writes a key with its old token' as_program kv/app/size 4
 await 60 'both sides agree' compare -skip nodes
-if compare >output; then fail 'compare misses that h2 has no name in Consul'; fi
+exits 1 compare >output || fail 'compare misses that h2 has no name in Consul'
 has 'dns h2.node' output || fail "$(<output)"
 
 phase '5 switch Consul off'
@@ -465,4 +468,4 @@ pause_client
 echo
 awk -F'|' '{n[$1]++; bad[$1] += $2 != "right"; if (!seen[$1]++) order[++k] = $1}
   END {printf "%-50s %8s %8s\n", "step", "rounds", "wrong"; for (i = 1; i <= k; i++) printf "%-50s %8d %8d\n", order[i], n[order[i]], bad[order[i]]}' results
-if grep -v '|right$' results | uniq -c; then fail "DNS answers were wrong. The right ones are: $right"; fi
+uniq -c results | has_no -v '|right$' || fail "DNS answers were wrong. The right ones are: $right"

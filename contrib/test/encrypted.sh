@@ -86,7 +86,7 @@ printf '[Resolve]\nDNSSEC=yes\n' >/run/systemd/resolved.conf.d/strict.conf
 chmod -R a+rX /run/systemd /run/dnssec-trust-anchors.d
 spawn resolved-validating "$resolved_binary"
 expect 'a signed name with DNSSEC=yes' 'qr rd ra ad' dig @127.0.0.53 +dnssec +tries=1 +time=2 api.service.consul
-! grep -i 'trust anchor.*line\|ignoring line' "$tmp/resolved-validating.log" || fail 'systemd-resolved rejects the trust anchors'
+has_no -i 'trust anchor.*line\|ignoring line' "$tmp/resolved-validating.log" || fail 'systemd-resolved rejects the trust anchors'
 
 step 'new certificates'
 cp "$tmp/new/dns.pem" "$tmp/new/dns-key.pem" "$tmp/conf"

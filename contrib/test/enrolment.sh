@@ -51,9 +51,9 @@ start web3
 
 step 'a revoked client stays out, also after a restore'
 admin host revoke web2 >/dev/null
-is '' query web1 on-web2.service
+is NXDOMAIN response query web1 on-web2.service
 admin snapshot restore "$tmp/before.snap" >/dev/null
-is '' query web1 on-web2.service
+is NXDOMAIN response query web1 on-web2.service
 refused 'ACL not found' with_token web2.d/tokens/host.token s2 catalog services
 await 30 'it learns that it is revoked' grep 'the host web2 is revoked' "$tmp/web2.log"
 await 30 'a host that is newer than the snapshot registers a service' register web3 on-web3

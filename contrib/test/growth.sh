@@ -49,7 +49,8 @@ refused 'is used up' enroll ams2 "$for_ams"
 refused 'is linked already' admin fra invite create -datacenter ams
 is "${ip[ams]}" query web on-ams.service.ams
 is "${ip[web]}" query ams on-web.service.fra
-[ "$(ca fra .Fingerprint)" != "$(ca ams .Fingerprint)" ] || fail 'the invitation has given away the CA'
+ca_of_fra=$(ca fra .Fingerprint)
+ca ams .Fingerprint | has_no -xF "$ca_of_fra" || fail 'the invitation has given away the CA'
 
 step 'the tokens of fra are valid there'
 root=$(<"$tmp/fra.d/tokens/management.token")
@@ -61,7 +62,7 @@ await 30 'a write with ?dc' as "$shop" web kv put -datacenter ams shop/color red
 is 403 knows ams "$(<"$tmp/web.d/tokens/host.token")"
 is 403 knows fra "$(<"$tmp/ams.d/tokens/management.token")"
 refused 'the row is a copy' admin ams acl token delete -id "$accessor"
-if grep -rqF -e "$shop" -e "$root" "$tmp/ams"; then fail 'ams has stored a secret of fra'; fi
+has_no -rlF -e "$shop" -e "$root" "$tmp/ams" || fail 'ams has stored a secret of fra'
 await_match 30 'doctor' '*are copied from fra*' admin ams doctor
 
 ask() { echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; }

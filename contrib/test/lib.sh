@@ -230,6 +230,10 @@ dig_at() { dig "@$1" -p 8600 +short +tries=1 "+time=${dig_seconds:-2}" "${@:2}";
 # rcode ADDRESS DIG-ARGUMENT...: prints the response code of an agent's answer.
 rcode() { dig "@$1" -p 8600 +tries=1 +time=4 "${@:2}" | sed -n 's/.*status: \([A-Z]*\),.*/\1/p'; }
 
+# response COMMAND...: prints the response code of a query, and then its records. The command passes further arguments to dig.
+# "dig +short" prints nothing for SERVFAIL too. So a missing name is "is NXDOMAIN response ...", and a missing type is NOERROR.
+response() { "$@" +noshort +noall +comments +answer | sed -n 's/^;.*status: \([A-Z]*\),.*/\1/p; t; /^[^;]/p'; }
+
 # json FILTER COMMAND...: runs a command of muster with "-format json", and prints what a filter of jq selects.
 json() { "${@:2}" -format json | jq -r "$1"; }
 
@@ -256,21 +260,25 @@ retry() {
 await() { retry "$1" capture "${@:3}" || fail "$2: timed out after $1 s: $(<"$tmp/output")"; }
 capture() { "$@" >"$tmp/output" 2>&1; }
 
-# poll SECONDS WANT COMMAND...: returns 1 unless the command prints WANT in time. $got is its last output.
+# poll SECONDS WANT COMMAND...: returns 1 unless the command succeeds and prints WANT in time.
+# $got is its last output, and $got_status its last exit code. Put "exits" before a command that must fail.
 poll() { retry "$1" prints "${@:2}"; }
 prints() {
-  got=$("${@:2}" 2>"$tmp/stderr") || true
-  [ "$got" = "$1" ]
+  got_status=0
+  got=$("${@:2}" 2>"$tmp/stderr") || got_status=$?
+  [ "$got_status" = 0 ] && [ "$got" = "$1" ]
 }
 
 # is WANT COMMAND...: fails the script unless the command's output lines, sorted and joined by spaces, are WANT within 30 s.
+# The command must also succeed.
 is() {
-  poll 30 "$1" one_line "${@:2}" || fail "${*:2}: got '$got', want '$1' $(<"$tmp/stderr")"
+  poll 30 "$1" one_line "${@:2}" || fail "${*:2}: got '$got' and exit code $got_status, want '$1' $(<"$tmp/stderr")"
   echo "ok: ${*:2} -> $got"
 }
 one_line() { "$@" | sort | paste -sd' '; }
 
 # await_match SECONDS WHAT PATTERN COMMAND...: fails the script unless stdout and stderr of the command match a shell pattern in time.
+# The command may fail, because the pattern is often an error message. But a silent failure matches nothing.
 await_match() {
   local match_start
   match_start=$(now_ms)
@@ -278,13 +286,36 @@ await_match() {
   echo "ok: $2 ($(($(now_ms) - match_start)) ms)"
 }
 prints_match() {
-  got=$("${@:2}" 2>&1) || true
+  got_status=0
+  got=$("${@:2}" 2>&1) || got_status=$?
+  [ "$got_status" = 0 ] || [ -n "$got" ] || return 1
+
   # shellcheck disable=SC2053 # it is a pattern
   [[ $got == $1 ]]
 }
 
 # has GREP-ARGUMENT...: succeeds if a line of the input matches. Unlike "grep -q", it reads all input.
 has() { grep "$@" >/dev/null; }
+
+# --- Failure and absence
+#
+# "set -e" ignores "! COMMAND". That form also accepts a missing program or file, and a broken writer in a pipeline.
+
+# exits CODE COMMAND...: succeeds if the command ends with this exit code.
+exits() {
+  local exits_status=0
+  "${@:2}" || exits_status=$?
+  [ "$exits_status" != "$1" ] || return 0
+
+  echo "$2: got exit code $exits_status, want $1" >&2
+  return 1
+}
+
+# has_no GREP-ARGUMENT...: succeeds if the input is readable and no line matches. It shows the lines that match.
+has_no() { exits 1 grep "$@" >&2; }
+
+# matches GREP-ARGUMENT...: like grep, but it also succeeds if no line matches.
+matches() { grep "$@" || [ $? = 1 ]; }
 
 # --- Checks that let the script continue after a failure
 
@@ -300,10 +331,20 @@ check() {
   fi
 }
 
-# check_within SECONDS WHAT WANT COMMAND...: like check, for an output that may take time to appear.
-check_within() {
-  poll "$1" "${@:3}" || true
-  check "$2" "$3" "$got"
+# check_output WHAT WANT COMMAND...: like check, for the output of a command that must succeed.
+check_output() { count_attempt "$1" "$2" prints "${@:2}"; }
+
+# check_within SECONDS WHAT WANT COMMAND...: like check_output, for an output that may take time to appear.
+check_within() { count_attempt "$2" "$3" poll "$1" "${@:3}"; }
+
+# count_attempt WHAT WANT prints|poll ARGUMENT...
+count_attempt() {
+  if "${@:3}"; then
+    passed=$((passed + 1))
+  else
+    failed=$((failed + 1))
+    echo "FAIL: $1: got '${got:0:300}' and exit code $got_status, want '${2:0:300}' $(<"$tmp/stderr")"
+  fi
 }
 
 # summarize prints the counts, and fails the script if a check failed.

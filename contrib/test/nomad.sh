@@ -104,7 +104,7 @@ rules() { admin acl binding-rule list -format json | jq -r ".[] | $1"; }
 is 'role service' rules .BindType
 run_job plain
 nomad job stop -detach plain >/dev/null
-is '' query c1 plain.service
+is NXDOMAIN response query c1 plain.service
 is 0 logins length
 
 step 'each job gets its own keys'
@@ -138,7 +138,7 @@ await_match 30 'history names the workload' '*global:default:red:main:sleep:cons
 
 step 'the jobs end'
 for job in red blue; do nomad job stop -detach $job >/dev/null; done
-for job in red blue; do is '' query c1 $job.service; done
+for job in red blue; do is NXDOMAIN response query c1 $job.service; done
 is 0 logins length
 answers 403 "$task" GET kv/jobs/blue/color
 setup_consul -destroy || fail 'nomad setup consul -destroy'

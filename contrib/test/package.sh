@@ -37,10 +37,10 @@ build_as_newcomer() {
   (umask 077 && newcomer_builds) | tee "$tmp/built"
   has 'leaving out muster-discover.*-discover adds it' "$tmp/built" || fail 'build.sh does not say what it leaves out'
   is muster newcomer_programs
-  ! rpm -qlp "$tree"/out/muster-*.rpm | has muster-discover || fail 'the rpm has the muster-discover of the first build'
+  rpm -qlp "$tree"/out/muster-*.rpm | has_no muster-discover || fail 'the rpm has the muster-discover of the first build'
 
   step 'everybody can read the manual, despite the umask'
-  ! dpkg-deb -c "$tree"/out/muster_*.deb | has '^[-d]......-.* \./usr/' || fail 'the package has files that only root can read'
+  dpkg-deb -c "$tree"/out/muster_*.deb | has_no '^[-d]......-.* \./usr/' || fail 'the package has files that only root can read'
 
   step "the package has Go's licence"
   newcomer_file /usr/share/doc/muster/dependencies.txt | sed '1,/^==== go [0-9].*, LICENSE$/d' | sed 1d >"$tmp/licence"

@@ -98,7 +98,10 @@ register 30 40
 is 503 statuses $behind_resolved
 is 29 instances $direct
 # Whether dnsmasq truncates the reply itself depends on its cache, so only the upper limit is certain.
-at_most_29() { [ "$(instances "$1")" -le 29 ]; }
+at_most_29() {
+  local count
+  count=$(instances "$1") && [ "$count" -le 29 ]
+}
 await 30 'HAProxy behind dnsmasq uses at most 29 instances' at_most_29 $behind_dnsmasq
 
 step nginx

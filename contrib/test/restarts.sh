@@ -14,6 +14,7 @@ host=$net.2
 ip=([server]=$net.1 [host]=$host)
 admin() { at host "$@"; }
 answers() { poll "$1" "$3" query server "$2.service" || fail "$2: got '$got', want '$3' within $1 s"; }
+is_out() { poll "$1" NXDOMAIN response query server "$2.service" || fail "$2: got '$got', want NXDOMAIN within $1 s"; }
 
 start_redis() {
   spawn redis redis-server --bind "$host" --port 6379 --save '' --dir "$tmp"
@@ -66,7 +67,7 @@ slow_since=$SECONDS
 # restart NAME COMMAND...: keeps a program down until DNS at the server lacks it, and waits until it is back.
 restart() {
   stop "${pid[$1]}"
-  answers 10 "$1" ''
+  is_out 10 "$1"
   "${@:2}"
   answers 10 "$1" "$host"
 }
@@ -85,7 +86,7 @@ await_match 0 'why -at tells the gap' '*out for * ms within this second: check "
 step 'nginx is out only while it is down, until it is in a crash loop'
 for _ in 1 2 3 4; do restart web start_nginx web 8080; done
 stop "${pid[web]}"
-answers 10 web ''
+is_out 10 web
 start_nginx web 8080
 await_match 10 'the fifth restart is flapping' '*flapping: *' admin why web
 
@@ -103,7 +104,7 @@ is "$before" departures
 
 step 'a slow start is noticed soon'
 sleep $((slow_since + 33 > SECONDS ? slow_since + 33 - SECONDS : 0))
-answers 0 slow ''
+is_out 0 slow
 rm "$tmp/slow.starting"
 answers 15 slow "$host"
 
@@ -112,4 +113,4 @@ stop "${pid[redis]}"
 is nobody holder
 await_match 10 'the history names the check' '*its session ended: check "service:redis" on host is critical*' admin history -key redis/
 stop "${pid[sshd]}"
-answers 10 bystander ''
+is_out 10 bystander

@@ -14,6 +14,7 @@ declare -A redis=()
 tell() { redis-cli -h "${ip[$1]}" "${@:2}" >/dev/null; }
 # primary_is ADDRESS: both clients answer with it, and with no other.
 primary_is() { for host in a b; do await_match 30 "$host answers '$1'" "$1" query $host primary.redis.service; done; }
+no_primary() { for host in a b; do is NXDOMAIN response query $host primary.redis.service; done; }
 run_redis() {
   spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 \
     --replica-announce-ip "${ip[$1]}" --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
@@ -48,7 +49,7 @@ is critical tag_check b
 step 'the primary dies, and the replica is promoted'
 index=$(api b '/v1/health/service/redis?tag=primary' -o /dev/null -w '%header{x-consul-index}')
 crash "${redis[a]}"
-primary_is ''
+no_primary
 tell b replicaof no one
 primary_is "${ip[b]}"
 tagged() { api a "/v1/health/service/redis?tag=primary&index=$index" | jq -r '.[].Node.Node'; }
@@ -72,12 +73,12 @@ configure server grace '"session_node_grace": "5m"' # so that a slow machine doe
 at server reload >/dev/null
 crash "${redis[b]}"
 await_match 30 'the former primary waits' '*waits whether redis on b claims it again*' at a why primary.redis.service.consul
-primary_is ''
+no_primary
 run_redis b --lua-time-limit 1
 primary_is "${ip[b]}"
 spawn script redis-cli -h "${ip[b]}" eval 'while true do end' 0
 await_match 30 'the check sees the error' '*-BUSY*' at b why primary.redis.service.consul
-primary_is ''
+no_primary
 tell b script kill
 primary_is "${ip[b]}"
 rm "$tmp/server.d/grace.json"
@@ -112,7 +113,7 @@ api a /v1/agent/check/deregister/disk -X PUT
 for host in a b; do at $host reload >/dev/null; done
 is 0 edited
 tell a replicaof "${ip[b]}" 6379
-conflicts() { api server /metrics | grep -c '^muster_tag_conflict.* 1$'; }
+conflicts() { api server /metrics | matches -c '^muster_tag_conflict.* 1$'; }
 is 0 conflicts
 
 step 'agents restart, and no tag changes'
@@ -143,7 +144,7 @@ for host in b a; do
   is true api $host "/v1/kv/jobs/leader?acquire=$session" -X PUT
   is "${ip[$host]}" query b leader.jobs.service
   is true api $host "/v1/session/destroy/$session" -X PUT
-  is '' query b leader.jobs.service
+  is NXDOMAIN response query b leader.jobs.service
 done
 
 step 'without servers the tag is lost, and not gained'
@@ -152,7 +153,7 @@ crash "${pid[server]}" "${redis[a]}"
 is critical tag_check a
 tell b replicaof no one
 is passing tag_check b
-primary_is ''
+no_primary
 is "${ip[b]}" query b redis.service
 
 step 'that failover holds, although the former primary is back before the servers'

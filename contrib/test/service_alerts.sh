@@ -70,7 +70,7 @@ start_prometheus() {
 promql() { curl -sSf "http://$net.9:9090/api/v1/query" --data-urlencode "query=$1"; }
 value() { promql "$1" | jq -r '.data.result[].value[1]'; }
 # series QUERY LABEL...: prints these labels of each series of the result.
-series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}" || echo 'no answer'; }
+series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}"; }
 # panel TITLE JOB: prints the query of a panel of the dashboard.
 panel() { jq -r --arg title "$1" '.panels[] | select(.title == $title).targets[0].expr' contrib/grafana/muster.json | sed "s/[$]job/$2/g"; }
 # fires WANT QUERY LABEL...: like "is" for series, with time for an alert to fire.

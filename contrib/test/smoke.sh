@@ -45,7 +45,7 @@ await 30 'the NXDOMAIN counter' has_metric '^muster_dns_queries_total{path="[a-z
 is 1 json length "$MUSTER" members -status alive
 [ "$("$MUSTER" kv put a b && "$MUSTER" kv get a)" = $'Success! Data written to: a\nb' ] || fail 'muster kv'
 "$MUSTER" why api | has '^out *api-3 .*critical' || fail 'muster why'
-! "$MUSTER" why nothing >/dev/null || fail 'muster why succeeds for an unknown name'
+exits 1 "$MUSTER" why nothing >/dev/null || fail 'muster why succeeds for an unknown name'
 "$MUSTER" query nothing.service.consul | has '^EDE: 0 (Other): no service "nothing"' || fail 'muster query'
 "$MUSTER" validate contrib/example >/dev/null || fail 'muster validate'
 started=$SECONDS

@@ -44,23 +44,31 @@ watch agent 127.0.0.1 'meta_variables = ["SERVICE_PUBLIC_*"]' -hcl 'advertise_ad
 watch internal 127.0.0.2 'internal = true'
 api() { "${in_netns[@]}" curl -sf "http://127.0.0.1:8500/v1/$1"; }
 is_connected() { api agent/sources | jq -e --arg name "$ENGINE" '.[] | select(.Kind == "containers") | .Current and .Name == $name'; }
-is_disconnected() { ! is_connected; }
+is_disconnected() { api agent/sources | jq -e '.[] | select(.Kind == "containers") | .Current | not'; }
 has_critical_check() { api health/checks/shop | jq -e '.[0].Status == "critical"'; }
 await 30 'the agent connects to the engine' is_connected
 
 # published NAME TYPE and internal NAME TYPE print the records of a service at either agent.
-published() { netns_dig @127.0.0.1 -p 8600 +tcp +short "$1.service.consul" "$2"; }
-internal() { netns_dig @127.0.0.2 -p 8600 +tcp +short "$1.service.consul" "$2"; }
+published() { netns_dig @127.0.0.1 -p 8600 +tcp +short "$1.service.consul" "${@:2}"; }
+internal() { netns_dig @127.0.0.2 -p 8600 +tcp +short "$1.service.consul" "${@:2}"; }
 ports() { published "$1" SRV | cut -d' ' -f3; }
 count() { ports "$1" | wc -l; }
 meta() { api "catalog/service/$1" | jq -r '.[].ServiceMeta | del(."external-source") | to_entries[] | "\(.key)=\(.value)"'; }
 address() { engine inspect --format "{{.NetworkSettings.Networks.$2.${3:-IPAddress}}}" "$1"; }
 remove() { if [ "$ENGINE" = docker ]; then docker rm -f "$@"; else podman rm -f -t 0 "$@"; fi >/dev/null; }
+# has_count N NAME: succeeds if DNS returns N instances.
+has_count() {
+  if [ "$1" = 0 ]; then
+    prints NXDOMAIN response published "$2" SRV
+  else
+    prints "$1" count "$2"
+  fi
+}
 # await_count N NAME: waits until DNS returns N instances, and sets $at. It never sleeps, because it measures.
 await_count() {
   local end=$((SECONDS + 60))
-  until [ "$(count "$2")" = "$1" ]; do
-    [ $SECONDS -lt $end ] || fail "$2 has $(count "$2") instances in DNS, not $1"
+  until has_count "$1" "$2"; do
+    [ $SECONDS -lt $end ] || fail "$2: got '$got', want $1 instances in DNS"
   done
   at=$(now_ms)
 }
@@ -111,14 +119,14 @@ is public_key=k meta shop
 run named -p 8082:80 -e SERVICE_NAME=named -e SERVICE_ROLE_KEY=hush -e SERVICE_REGION=eu -e SERVICE_TEXT=$'a\nb' -l SERVICE_KEY=label shop:1
 is 'key=label region=eu' meta named
 has 'SERVICE_PASSWORD_DB.*containers.meta_variables' "$tmp/agent.log" || fail 'the log does not name the variable'
-! has hush "$tmp/agent.log" || fail 'the log has a secret'
+has_no hush "$tmp/agent.log" || fail 'the log has a secret'
 remove plain named
 
 step 'another container gets the address of one that left its network'
 run moved --network front --ip 10.78.1.9 -l SERVICE_NAME=moved shop:1
 is 10.78.1.9 internal moved A
 engine network disconnect front moved
-is '' internal moved A
+is NXDOMAIN response internal moved A
 run heir --network front --ip 10.78.1.9 -l SERVICE_NAME=heir shop:1
 engine network connect back moved
 is "$(address moved back)" internal moved A
@@ -128,7 +136,7 @@ step 'UDP and IPv6'
 run six --network dual -p '[::]:8083:80' -p 8084:53/udp -l SERVICE_80_NAME=six -l SERVICE_53_NAME=names shop:1
 is 8084 ports udp.names
 is fd00:1::1 published six AAAA
-is '' published six A
+is NOERROR response published six A
 is "$(address six dual GlobalIPv6Address)" internal six AAAA
 is "$(address six dual)" internal six A
 
@@ -169,11 +177,12 @@ count_checked() {
 }
 run checked -p 8081:80 --health-cmd 'test -e /tmp/healthy' --health-interval $interval --health-retries 1 shop:1
 await 30 'a critical check' has_critical_check
-[ "$(count shop)" = 0 ] || fail 'the container is in DNS before its health check has passed'
+has_count 0 shop || fail 'the container is in DNS before its health check has passed'
 engine exec checked touch /tmp/healthy
 is 1 count_checked
 engine exec checked rm /tmp/healthy
 is 0 count_checked
+is NXDOMAIN response published shop SRV
 remove checked
 
 step 'the engine restarts, and a container dies meanwhile'

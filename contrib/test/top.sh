@@ -21,7 +21,7 @@ screen_matches() {
 }
 # shows PATTERN...: waits until one screen matches all patterns.
 shows() { await 30 'the screen' screen_matches "$@"; echo "ok: $*"; }
-lacks() { ! has -E -- "$1" "$shot" || fail "the screen shows $1"; }
+lacks() { has_no -E -- "$1" "$shot" || fail "the screen shows $1"; }
 press() { screen send-keys -t top "$@"; }
 run_agent() {
   spawn agent "$MUSTER" agent -dev -bind "$at" -client "$at" -node web1 -config-file "$tmp/agent.json"
@@ -68,7 +68,7 @@ diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/use/ui.md | normalize
 screen capture-pane -p -e -t top | has -F -e $'\e[31m' -e $'\e[33m' || fail 'no colours'
 curl -sf -X PUT "http://$at:8500/v1/agent/check/fail/disk?note=%1b%5d2%3bowned%07full%1b%5b31m" || fail 'cannot fail the check'
 shows 'web1/db-1 +disk +warning → critical +\]2;owned full'
-[ "$(screen display-message -p -t top '#{pane_title}')" != owned ] || fail 'check output changed the terminal title'
+screen display-message -p -t top '#{pane_title}' | has_no -x owned || fail 'check output changed the terminal title'
 screen new-window -d -n plain "NO_COLOR=1 $MUSTER top -http-addr $at:8500 </dev/null; sleep 600"
 await_match 30 'the screen with NO_COLOR' '*web1, server*' screen capture-pane -p -e -t plain
 [[ $got != *$'\e[3'* ]] || fail 'colours despite NO_COLOR'

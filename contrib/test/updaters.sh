@@ -13,6 +13,8 @@ server=127.20.0.1 client=127.20.0.2
 
 # everywhere WANT NAME TYPE: both agents must give this answer.
 everywhere() { is "$1" dig_at $server "$2" "$3"; is "$1" dig_at $client "$2" "$3"; }
+# nowhere NAME TYPE: both agents must deny that the name exists.
+nowhere() { is NXDOMAIN response dig_at $server "$@"; is NXDOMAIN response dig_at $client "$@"; }
 export MUSTER_HTTP_ADDR=$client:8500
 
 cat >agent.hcl <<'END'
@@ -25,21 +27,21 @@ everywhere "$server" consul.service.consul A
 
 step 'nsupdate'
 send() { printf 'server %s 8600\nzone consul\n%s\nsend\n' "$1" "$2" | nsupdate "${@:3}" 2>&1; }
-is 'update failed: NOTIMP' send $client 'update add x.lan.consul 60 A 10.0.0.1' # no key exists yet
+is 'update failed: NOTIMP' exits 2 send $client 'update add x.lan.consul 60 A 10.0.0.1' # no key exists yet
 create_key() { "$MUSTER" dns keys create -name '*.lan' lan >lan.key; }
 await 30 'the first key' create_key
-is 'update failed: REFUSED' send $client 'update add x.lan.consul 60 A 10.0.0.1'
+is 'update failed: REFUSED' exits 2 send $client 'update add x.lan.consul 60 A 10.0.0.1'
 is '' send $server 'update add printer.lan.consul 60 A 10.0.0.7' -k lan.key
 everywhere 10.0.0.7 printer.lan.consul A
 is '' send $client $'prereq yxrrset printer.lan.consul A\nupdate delete printer.lan.consul\nupdate add scanner.lan.consul 60 TXT "second floor"' -k lan.key
-everywhere '' printer.lan.consul A
+nowhere printer.lan.consul A
 everywhere '"second floor"' scanner.lan.consul TXT
-is 'update failed: YXDOMAIN' send $client $'prereq nxdomain scanner.lan.consul\nupdate delete scanner.lan.consul' -k lan.key
-is 'update failed: REFUSED' send $client 'update add web.service.consul 60 A 10.0.0.7' -k lan.key
+is 'update failed: YXDOMAIN' exits 2 send $client $'prereq nxdomain scanner.lan.consul\nupdate delete scanner.lan.consul' -k lan.key
+is 'update failed: REFUSED' exits 2 send $client 'update add web.service.consul 60 A 10.0.0.7' -k lan.key
 is '' send $client $'update delete scanner.lan.consul\nupdate add scanner.lan.consul 60 TXT "over TCP"' -v -k lan.key
 everywhere '"over TCP"' scanner.lan.consul TXT
 is 'Deleted 1 records' "$MUSTER" dns records delete -key lan
-everywhere '' scanner.lan.consul TXT
+nowhere scanner.lan.consul TXT
 # Without a zone line, nsupdate finds the zone with a signed SOA query.
 find_zone_and_send() { printf 'server %s 8600\n%s\nsend\n' "$1" "$2" | nsupdate -k lan.key 2>&1; }
 # 50 changes are a batch of external-dns. These take 12 KiB.
@@ -104,5 +106,5 @@ for at in $server $client; do
   openssl x509 -in "lego-$at/certificates/web.service.consul.crt" -noout -ext subjectAltName | has 'DNS:web.service.consul' || fail 'the certificate is for another name'
   echo "ok: a certificate for web.service.consul through $at"
 done
-everywhere '' _acme-challenge.web.service.consul TXT # lego cleans up
+nowhere _acme-challenge.web.service.consul TXT # lego cleans up
 echo 'updaters passed'

@@ -99,7 +99,7 @@ says 'its readiness' 'is a copy of the enrolled host web3' readiness clone
 says 'its doctor' 'is a copy of the enrolled host web3' at clone doctor
 is "${ip[web3]}" query clone mobile.service.fra1
 crash "${pid[web3]}"
-is '' query web1 mobile.service.fra1
+is NXDOMAIN response query web1 mobile.service.fra1
 boot web3
 is "${ip[web3]}" query web1 mobile.service.fra1
 says 'enroll' 'clone has enrolled' enroll clone "$clients" -node clone

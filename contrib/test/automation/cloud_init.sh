@@ -54,11 +54,11 @@ is left cloud1_status
 podman start cloud1 >/dev/null
 cloud1_serves
 is "${address[web1]} resolver=active" on cloud1 sort -u /var/log/web-stop
-! on cloud1 journalctl | has 'ordering cycle' || fail 'the units have an ordering cycle'
+on cloud1 journalctl | has_no 'ordering cycle' || fail 'the units have an ordering cycle'
 
 step 'a restart of the agent or of the units changes nothing'
 on cloud1 systemctl restart muster muster-drain muster-leave
-! on cloud1 journalctl -u muster-drain | has 'is out of DNS' || fail 'a restart has drained the host'
+on cloud1 journalctl -u muster-drain | has_no 'is out of DNS' || fail 'a restart has drained the host'
 is alive cloud1_status
 
 step 'the host shuts down without its agent'

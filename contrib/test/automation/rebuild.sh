@@ -61,7 +61,7 @@ on web2 muster validate -quiet /etc/muster.d
 is "${address[web2]}" lookup server1 api
 rm "$services"
 play --limit web2
-is '' lookup server1 api
+is NXDOMAIN response lookup server1 api
 
 step 'the playbook refuses a repeated name, and a client among the servers'
 play_fails 'The inventory repeats: web1' --limit web2 -e muster_node=web1
@@ -76,7 +76,7 @@ invitation=$(on server1 muster invite create -node web2)
 on web2 muster enroll -if-needed <<<"$invitation"
 is "$former" key
 on web2 muster enroll <<<"$invitation"
-[ "$(key)" != "$former" ] || fail 'web2 has kept its key'
+key | has_no -xF "$former" || fail 'web2 has kept its key'
 
 finish_traffic
 [ "$(started server2 server3 web1)" = "$survivors" ] || fail 'the playbook has restarted an agent'

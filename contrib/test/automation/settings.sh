@@ -57,7 +57,7 @@ step 'scripts go off together with their service'
 play --limit web1 -e "{$script_service}"
 is "${address[web1]}" lookup server1 job
 play --limit web1 -e '{"muster_settings": {}}'
-is '' lookup server1 job
+is NXDOMAIN response lookup server1 job
 on web1 test ! -e /etc/muster.d/site-ansible.json || fail 'the settings are still there'
 
 step 'a run ends before its restart, and is repeated'
@@ -66,7 +66,7 @@ play --limit web1
 mv "$site/tasks/settings.yml.whole" "$site/tasks/settings.yml"
 before=$(started web1)
 play --limit web1
-[ "$(started web1)" != "$before" ] || fail 'the agent still runs with its former settings'
+started web1 | has_no -xF "$before" || fail 'the agent still runs with its former settings'
 finish_traffic
 
 step 'a token that makes DNS refuse names is taken back'

@@ -59,10 +59,12 @@ hang_up() { ssh -F none -S "$tmp/ssh-${address[$1]}" -O exit "${address[$1]}" 2>
 # started HOST...: prints when each agent has started, and its host.
 started() {
   local host
-  for host; do echo "$(on "$host" systemctl show -p ExecMainStartTimestampMonotonic --value muster) $host"; done
+  for host; do
+    on "$host" systemctl show -p ExecMainStartTimestampMonotonic --value muster | sed "s/\$/ $host/" || return
+  done
 }
 
-lookup() { on "$1" dig @127.0.0.1 -p 8600 +short "$2.service.consul"; }
+lookup() { on "$1" dig @127.0.0.1 -p 8600 +short "$2.service.consul" "${@:3}"; }
 
 # --- The playbook
 
@@ -87,7 +89,7 @@ play_fails() {
 }
 
 # changed prints the hosts that the last run has changed.
-changed() { awk '/ : ok=/ && !/changed=0/ {print $1}' "$tmp/play"; }
+changed() { grep -a ' : ok=' "$tmp/play" | awk '!/changed=0/ {print $1}'; }
 
 # --- Traffic
 
@@ -118,6 +120,6 @@ check_secrets() {
     base64 <<<"$secret"
   done <"$tmp/secrets" | sort -u >"$tmp/patterns"
 
-  ! grep -raFf "$tmp/patterns" "$evidence" || fail 'these lines have a secret'
+  has_no -raFf "$tmp/patterns" "$evidence" || fail 'these lines have a secret'
   echo "ok: none of $(sort -u "$tmp/secrets" | wc -l) secrets is in $(cat "$evidence"/* | wc -l) lines"
 }

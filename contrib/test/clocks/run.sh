@@ -36,8 +36,8 @@ doctor_says() { await_match 40 "doctor on $1" "*$2*" doctor_line "$1"; }
 doctor_line() { MUSTER_TEST_CLOCK=$tmp/$1.clock as_host "$1" doctor | grep -w clock; }
 offset() { api "$1" '/v1/agent/metrics?format=prometheus' | awk '$1 == "muster_clock_offset_seconds" { printf "%.0f\n", $2 / 3600 }'; }
 certificates() { cat "$tmp"/*/tls/agent.pem | cksum; }
-ends_within() { ! openssl x509 -noout -checkend "$2" -in "$tmp/$1/tls/agent.pem"; }
-outlasts() { ! ends_within "$@"; }
+outlasts() { openssl x509 -noout -checkend "$2" -in "$tmp/$1/tls/agent.pem"; }
+ends_within() { exits 1 outlasts "$@" | has 'will expire'; } # an unreadable file has the same exit code
 signed_hours_ago() {
   local since
   since=$(query "$1" "$2.node" +dnssec | awk '$1 == "A" { print $6 }' | sed -E 's/(........)(..)(..)(..)/\1 \2:\3:\4/')
@@ -64,7 +64,7 @@ nothing_is_lost() {
   all_write
   await 30 'the token' at web1 acl token read -accessor-id "$accessor"
   is 1 json length at web1 maint -holds
-  is '' query web1 drained.service
+  is NXDOMAIN response query web1 drained.service
   is "${ip[web1]}" query s1 web.service
   is 10.0.0.7 query web1 printer.lan
   history_is_kept

@@ -91,8 +91,8 @@ spawn nomad setpriv --reuid nobody nomad agent -dev -config "$tmp/nomad.hcl" # a
 await 60 'Nomad takes the job' nomad job run -detach "$tmp/job.hcl"
 for name in nomad nomad-client worker; do await_match 60 "$name is in DNS" 127.0.0.1 dig_at 127.0.0.1 $name.service.consul; done
 nomad job stop -detach worker >/dev/null
-is '' dig_at 127.0.0.1 worker.service.consul
+is NXDOMAIN response dig_at 127.0.0.1 worker.service.consul
 
 refusals() { curl -fsS -H "X-Consul-Token: $(<"$tmp/conf/tokens/management.token")" http://127.0.0.1:8500/metrics | awk '/^muster_acl_refusals_total/ { n += $2 } END { print n + 0 }'; }
-[ "$(refusals)" = 0 ] || fail "a program lacks a permission: $(grep -i refus "$tmp/muster.log")"
+prints 0 refusals || fail "a program lacks a permission: $(grep -i refus "$tmp/muster.log")"
 echo 'programs: Nomad, Vault, Traefik and an application work with their policies'

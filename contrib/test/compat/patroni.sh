@@ -85,7 +85,7 @@ for host in 11 12; do
   await 30 "the agent of db$host is back" curl -sf "http://$net.$host:8500/v1/health/ready"
 done
 sleep $((2 * loop))
-demoted=$(grep -ci 'demot' "$tmp/patroni11.log" || true)
+demoted=$(matches -ci 'demot' "$tmp/patroni11.log")
 assert "the agents of both hosts restart: the primary steps down $demoted times" "demoted == 0"
 holds db11 || fail 'the primary has lost its lock in the restart'
 await 30 'the primary is in DNS after the restart' in_dns 11
@@ -100,7 +100,7 @@ for ((end = SECONDS + 4 * loop; SECONDS < end;)); do
   writes 11 2>/dev/null || refused=$((refused + 1))
   sleep 0.1
 done
-demoted=$(grep -ci 'demot' "$tmp/patroni11.log" || true)
+demoted=$(matches -ci 'demot' "$tmp/patroni11.log")
 assert "the muster leader dies while a session is renewed: the primary refuses $refused writes, and steps down $demoted times" \
   "refused == 0 && demoted == 0"
 await 60 'db11 is still the primary' is_role 11 master
@@ -132,7 +132,7 @@ await 60 'db12 accepts writes' writes 12
 written=$(now_ms)
 await 60 'db12 is in DNS' in_dns 12
 named=$(now_ms)
-tries=$(grep -c 'Could not take out TTL lock' "$tmp/patroni12.log" || true)
+tries=$(matches -c 'Could not take out TTL lock' "$tmp/patroni12.log")
 # The last renewal was up to one loop before the death, and half a second allows for a busy machine.
 least=$(((ttl - loop) * 1000 - 500))
 assert "the lock of the dead primary lasts for $(seconds $((free - died))) (TTL $ttl s)" "free - died >= $least && free - died <= (ttl + 2) * 1000"

@@ -20,7 +20,7 @@ spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.p
 targets() { curl -sf "http://$net.3:9090/api/v1/targets?state=active" | jq -r "[.data.activeTargets[]|select(.scrapePool==\"$1\")|$2]|unique|join(\",\")"; }
 targets_equal() { [ "$(targets "$1" "$2")" = "$3" ]; }
 has_target() { [[ ,$(targets "$1" "$2"), == *,$3,* ]]; }
-lacks_target() { ! has_target "$@"; }
+lacks_target() { targets "$1" "$2" | tr , '\n' | has_no -xF "$3"; }
 await 30 'muster itself is scraped' targets_equal muster .health up
 await 30 'a target by http_sd' has_target http '.discoveredLabels.__address__' "$net.21:9100"
 

@@ -15,5 +15,5 @@ await 30 "npm's watch has the key" has -x before "$tmp/watch.log"
 restart_server
 put after
 await 60 "npm's watch follows the key after a restart of the agent" has -x after "$tmp/watch.log"
-! has -x missing "$tmp/watch.log" || fail "npm's watch has lost the key during the restart"
+has_no -x missing "$tmp/watch.log" || fail "npm's watch has lost the key during the restart"
 /usr/bin/python3 python/flows.py || fail 'python-consul after a restart of the agent'

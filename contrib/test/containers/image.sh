@@ -27,7 +27,7 @@ await 60 'the default command' engine exec plain consul kv put a 1
 await 60 'the health check' healthy plain
 await 60 'the log shows a usable URL of the UI' logged plain 'http://127.0.0.1:8500/ui/'
 is 1 engine exec plain sh -c 'curl -sf http://127.0.0.1:8500/v1/catalog/nodes | jq length'
-! logged plain "Consul's data" || fail 'a warning about data that is not there'
+engine logs plain 2>&1 | has_no -F "Consul's data" || fail 'a warning about data that is not there'
 case $(engine run --rm muster version) in 'muster v'*) ;; *) fail 'docker run muster version' ;; esac
 [ "$(engine run --rm muster sh -c 'id -u')" = 8600 ] || fail 'the image does not run as user 8600'
 [ "$(engine inspect muster --format '{{.Config.User}}')" = 8600 ] || fail 'the user is not numeric, which Kubernetes requires'
@@ -53,7 +53,7 @@ for name in by-file by-variable only-volume; do
 done
 capture engine exec by-file muster query web.service.consul
 capture engine exec by-variable consul kv put -token root a 1
-! engine exec by-variable consul kv put a 2 2>/dev/null || fail 'the ACLs are not in force'
+exits 1 engine exec by-variable consul kv put a 2 2>&1 | has -i 'permission' || fail 'the ACLs are not in force'
 engine logs by-variable 2>&1 | jq -e .msg >/dev/null || fail "the log is not JSON: $(engine logs by-variable 2>&1)"
 end by-file by-variable only-volume
 
@@ -63,7 +63,7 @@ stays_client() {
   run waiting "$@"
   await 60 "the start with $*" printed waiting 'Consul agent running!'
   logged waiting server=false || fail "a server with $*"
-  ! printed waiting 'Synced node info' || fail "a client without servers has synced, with $*"
+  engine logs waiting 2>/dev/null | has_no -F 'Synced node info' || fail "a client without servers has synced, with $*"
   end waiting
   engine rm waiting >/dev/null
 }
@@ -83,7 +83,7 @@ orphans=(-e 'CONSUL_LOCAL_CONFIG={"enable_local_script_checks": true, "checks": 
 run with-tini "${orphans[@]}" muster "${server[@]}"
 run with-init --init "${orphans[@]}" muster "${server[@]}"
 run without-tini -v /dev/null:/usr/bin/tini:ro "${orphans[@]}" muster "${server[@]}"
-zombies() { engine exec "$1" sh -c 'cat /proc/[0-9]*/status 2>/dev/null | grep -c "^State:.Z"'; }
+zombies() { engine exec "$1" sh -c 'cat /proc/[0-9]*/status 2>/dev/null | grep ^State:' | matches -c '^State:.Z'; }
 for name in with-tini with-init without-tini; do
   await 60 "probes in $name" engine exec $name sh -c '[ "$(wc -l </tmp/probes)" -ge 10 ]'
 done
@@ -126,7 +126,7 @@ end denied
 run watcher "${watching[@]}" --group-add "$(stat -c %g "$tmp/engine.sock")" -e CONSUL_ALLOW_PRIVILEGED_PORTS= muster agent -dev -containers -dns-port 53
 is 127.0.0.1 netns_dig @127.0.0.1 +short shop.service.consul
 is 'consul shop' engine exec watcher muster catalog services
-! logged watcher 'main process' || fail "$(engine logs watcher 2>&1)"
+engine logs watcher 2>&1 | has_no -F 'main process' || fail "$(engine logs watcher 2>&1)"
 end watcher shop
 
 step 'a volume that the agent cannot write to'
@@ -143,7 +143,10 @@ echo consul >"$tmp/consul/raft/raft.db"
 echo '{"Service": {"ID": "web", "Service": "web", "Port": 80}}' >"$tmp/consul/services/web"
 chown -R 1234 "$tmp/consul"
 on_volume=(--user 1234 -v "$tmp/consul:/consul/data" muster "${server[@]}")
-diagnosed() { { engine exec "$1" muster doctor || true; } | has "/consul/data holds Consul's data.*muster consul import.*-adopt-consul=/consul/data"; }
+diagnosed() {
+  capture engine exec "$1" muster doctor || has ^Summary "$tmp/output" || fail "doctor has not run: $(<"$tmp/output")"
+  has "/consul/data holds Consul's data.*muster consul import.*-adopt-consul=/consul/data" "$tmp/output"
+}
 run beside "${on_volume[@]}"
 await 60 "a server next to Consul's state" engine exec beside muster kv put a 1
 logged beside 'muster consul import' || fail "the log does not mention Consul's data: $(engine logs beside 2>&1)"

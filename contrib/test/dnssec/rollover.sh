@@ -18,7 +18,7 @@ test_rollover() {
   check_within 30 'the old key is removed' active key_states
   check 'the new key alone is trusted' 'NOERROR secure' "$(validate 5321 v1.web.service.consul A)"
   stop "$load"
-  check 'answers during the rollover that were not secure' 0 "$(grep -vc secure "$tmp/load.txt")"
+  check_output 'answers during the rollover' $'NOERROR secure\nNXDOMAIN secure' sort -u "$tmp/load.txt"
   echo "rolled the key during $(wc -l <"$tmp/load.txt") queries"
 }
 
@@ -30,14 +30,14 @@ test_key_backup() {
   check 'trust anchors after an older snapshot was restored' "$now" "$("$MUSTER" dnssec ds -for ds)"
   "$MUSTER" dnssec export >"$tmp/keys.json"
   "$MUSTER" dnssec disable -anchors-removed >/dev/null
-  check_within 30 'unsigned again' 0 count_signatures
+  check_within 30 'unsigned again' A types_in_answer
   "$MUSTER" dnssec import "$tmp/keys.json" >/dev/null
   check 'trust anchors after export and import' "$now" "$("$MUSTER" dnssec ds -for ds)"
   "$MUSTER" dnssec export -bind "$tmp"
   check 'trust anchor of the key for BIND' "$(head -n1 <<<"$now" | tr a-f A-F | cut -d' ' -f4-)" "$(dnssec-dsfromkey -2 "$tmp"/Kconsul.+013+*.key | cut -d' ' -f4-)"
 }
 
-count_signatures() { dig "@$server" -p 8600 +dnssec +noall +answer web.service.consul | grep -c RRSIG; }
+types_in_answer() { dig "@$server" -p 8600 +dnssec +noall +answer web.service.consul | awk '{ print $4 }' | sort -u; }
 
 query_forever() {
   local i=0

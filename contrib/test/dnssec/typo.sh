@@ -30,7 +30,8 @@ stub-zone:
   stub-addr: $resolvers@$root_port"
 }
 count_config_faults() { # PORT
-  "$MUSTER" resolver check -root "$tmp/host-$1" -with unbound -dns-addr "$server:8600" -at "$resolvers:$1" | grep -c '^FAIL *config .* deny all of consul:'
+  "$MUSTER" resolver check -root "$tmp/host-$1" -with unbound -dns-addr "$server:8600" -at "$resolvers:$1" |
+    awk '/^FAIL *config .* deny all of consul:/ { faults++ } END { print NR ? faults + 0 : "no check" }'
 }
 
 start_unbounds_below_root() { # as muster sets it up, and without the line that matters

@@ -19,7 +19,7 @@ lookup() {
 who='' known_faults=0
 
 # expect WHAT WANT COMMAND...: checks the output of one attempt.
-expect() { check "$who: $1" "$2" "$("${@:3}")"; }
+expect() { check_output "$who: $1" "${@:2}"; }
 # expect_within SECONDS WHAT WANT COMMAND...
 expect_within() { check_within "$1" "$who: $2" "${@:3}"; }
 

@@ -49,9 +49,10 @@ pick_port() { # VARIABLE: sets it to a free port
 . "$repo/contrib/test/downstreams/setup.sh"
 . "$repo/contrib/test/downstreams/ttl.sh"
 
+lines_not_in_manual() { grep -Ev '^(#|//)' "$1" | matches -vFx -f contrib/docs/use/resolver.md; }
 who=use/resolver.md
 for file in unbound/consul.conf bind/consul.conf bind/options.conf dnsmasq/consul.conf systemd-resolved/consul.conf; do
-  expect "shows contrib/$file" '' grep -vFx -f contrib/docs/use/resolver.md <(grep -Ev '^(#|//)' "contrib/$file")
+  expect "shows contrib/$file" '' lines_not_in_manual "contrib/$file"
 done
 
 pick_port upstream_port
@@ -105,7 +106,7 @@ set_ttl 0
 test_cache_settings
 test_resolver_setup
 who=unbound
-expect 'never disables 0x20 case randomization' '' grep -i -m1 capsforid "$tmp/unbound.log"
+expect 'never disables 0x20 case randomization' '' matches -i -m1 capsforid "$tmp/unbound.log"
 
 [ "$known_faults" = 0 ] || echo "$known_faults known faults"
 summarize

@@ -42,11 +42,11 @@ define() {
 call() { podman exec server1 "$@"; }
 fetch() { call curl -sS -m 5 "$@"; }
 status_of() { fetch -o /dev/null -w '%{http_code}' "$@"; }
-lookup() { call dig +short "$1.service.consul"; }
+lookup() { call dig +short "$1.service.consul" "${@:2}"; }
 
 # stays_out SERVICE OUTPUT: a check on web1 has failed with this output, and the caller gets no address.
 stays_out() {
   await_match 30 "$1 fails with '$2'" "*$2*" \
     json ".[] | select(.ServiceID == \"$1\" and .Status == \"critical\").Output" on web1 muster checks
-  is '' lookup "$1"
+  is NXDOMAIN response lookup "$1"
 }

@@ -51,7 +51,7 @@ is '8080 8080' srv_ports k8s.web
 is '9090 9090' srv_ports metrics.port.web
 is 198.51.100.1 query vm shop-balanced.service
 is '203.0.113.1 203.0.113.2' query vm shop-nodes.service
-is '' query vm shop-nodes.service AAAA
+is NOERROR response query vm shop-nodes.service AAAA
 is '30080 30080' srv_ports shop-nodes
 
 step 'a Service takes only the names that its namespace and the token may'
@@ -83,7 +83,7 @@ is 203.0.113.1 query vm shop-nodes.service
 await_match 30 why '*shop/web/web-2*k8s-prod*eu/eu-a*kubernetes*Pod web-2 is not ready*' at vm why web
 await_match 30 history '*shop/web/web-2*k8s-prod*' at vm history web
 drive unready web-1
-is '' query vm shop-balanced.service
+is NXDOMAIN response query vm shop-balanced.service
 drive ready web-1 ready web-2
 is 198.51.100.1 query vm shop-balanced.service
 
@@ -97,7 +97,7 @@ await_match 30 import '*node "k8s-sync" of consul-k8s*deregister*' at server con
 is 10.1.0.9 query vm old.service
 await_match 30 doctor '*k8s-sync* of consul-k8s*deregister*' at vm doctor -format json
 TOKEN=$management sh -c "$(jq -r '.. | strings' <<<"$got" | grep -o 'curl .*k8s-sync.*')"
-is '' query vm old.service
+is NXDOMAIN response query vm old.service
 
 step 'the sync gives Consul the pods'
 in_consul() { dig @$consul_ip -p 8600 +short "$1.consul" | sort; }

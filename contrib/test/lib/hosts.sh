@@ -54,8 +54,12 @@ api() { curl -fsS -H "X-Consul-Token: $management" "http://${ip[$1]}:8500$2" "${
 # query HOST NAME [TYPE]: prints a host's answer for NAME.consul.
 query() { dig_at "${ip[$1]}" "$2.consul" "${@:3}"; }
 
-# refused MESSAGE COMMAND...: the command must print the message, at once or within $patience seconds.
-refused() { await_match "${patience:-0}" "refused: $1" "*$1*" "${@:2}"; }
+# refused MESSAGE COMMAND...: the command must fail and print the message, at once or within $patience seconds.
+refused() {
+  retry "${patience:-0}" is_refused "$@" || fail "${*:2}: got '$got' and exit code $got_status, want a failure with '$1'"
+  echo "ok: refused: $1"
+}
+is_refused() { prints_match "*$1*" "${@:2}" && [ "$got_status" != 0 ]; }
 
 # --- Queries in the background
 

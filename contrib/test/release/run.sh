@@ -23,7 +23,7 @@ native=$tmp/$(go env GOHOSTARCH)/muster
 check 'the version' "muster v$version" "$("$native" version | sed -n 1p)"
 check 'the revision' "Revision $(git rev-parse HEAD | cut -c1-12)" "$("$native" version | sed -n 2p)"
 check 'a licence' 'MPL-2.0' "$(awk '$2 == "github.com/hashicorp/raft" && NF == 3 {print $1}' "$tmp/first/dependencies.txt")"
-check 'names that GitHub would change' '' "$(find "$tmp/first" -type f -name '*[!-._a-zA-Z0-9]*')"
+check_output 'names that GitHub would change' '' find "$tmp/first" -type f -name '*[!-._a-zA-Z0-9]*'
 
 step 'an install from a git URL, as run/install.md says'
 git init -q --bare -b other "$tmp/origin.git"

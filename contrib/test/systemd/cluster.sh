@@ -62,7 +62,7 @@ from_page server1 'resolver apply' >/dev/null
 is 'hello from web1' from_page server1 curl
 for host in "${hosts[@]}"; do
   await 30 "doctor on $host" on "$host" muster doctor
-  ! has -iE 'denied|answered 403' "$tmp/output" || fail "$host: doctor lacks a permission: $(grep -v ^ok "$tmp/output")"
+  has_no -iE 'denied|answered 403' "$tmp/output" || fail "$host: doctor lacks a permission: $(grep -v ^ok "$tmp/output")"
 done
 on web1 kill "$(on web1 pidof python3)"
 await_match 30 'why names the failed check' '*NXDOMAIN*connection refused*' from_page web1 'muster why'
@@ -77,7 +77,7 @@ is 403 status_of web1 /metrics
 token=$(json .SecretID on server1 muster acl token create -policy-name prometheus)
 is 200 status_of web1 /metrics -H "Authorization: Bearer $token"
 is 200 status_of server2 /ui/
-! on web1 runuser -u nobody muster reload 2>/dev/null || fail 'another user has the token of the host'
+exits 1 on web1 runuser -u nobody muster reload 2>/dev/null || fail 'another user has the token of the host'
 
 step 'the token of a host goes only to its agent'
 is "${hosts[*]}" json '.[].Node' on server1 muster host list -http-addr localhost:8500

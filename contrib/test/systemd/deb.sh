@@ -74,7 +74,7 @@ systemctl start muster-dns.socket muster
 is 192.0.2.80 query_web
 without_outage install_new
 is enabled-runtime systemctl is-enabled muster-dns.socket
-is disabled systemctl is-enabled muster
+is disabled exits 1 systemctl is-enabled muster
 purge
 is '' socket_links
 
@@ -89,7 +89,7 @@ step 'an upgrade starts no agent that is stopped'
 start_release "$old" "$(service 80)" muster-dns.socket
 install_new >/dev/null
 await 30 'the socket closes' port_is_free
-is inactive systemctl is-active muster
+is inactive property muster ActiveState
 purge
 
 step 'a removal warns if resolv.conf names only muster'
@@ -161,7 +161,7 @@ is_watched() { muster checks | grep 'backend.* watched  *passing'; }
 await 30 'the agent watches the backend' is_watched
 is 192.0.2.80 query_web
 systemctl kill -s KILL backend
-is '' query_web
+is NXDOMAIN response query_web
 await 30 'the backend restarts' start_backend # systemd must first remove the killed unit
 is 192.0.2.80 query_web
 
@@ -172,5 +172,5 @@ rm /etc/muster.d/site.json # dpkg keeps a directory that contains foreign files
 dpkg --purge muster >/dev/null 2>&1
 [ ! -e /etc/systemd/resolved.conf.d/muster.conf ] || fail 'systemd-resolved still forwards to muster'
 [[ ! -e /etc/muster.d && ! -e /var/lib/muster ]] || fail 'purge left files behind'
-systemctl --failed --no-legend | grep . && fail 'a unit failed'
+systemctl --failed --no-legend | has_no . || fail 'a unit failed'
 echo 'deb passed'

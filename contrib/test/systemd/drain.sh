@@ -3,7 +3,7 @@
 # run.sh runs it inside a container.
 . "$(dirname "$0")/host.sh"
 
-in_dns() { dig_at 127.0.0.1 web.service.consul; }
+in_dns() { dig_at 127.0.0.1 web.service.consul "$@"; }
 
 step 'a unit with the lines of use/maintenance.md'
 dpkg -i /packages/new/*.deb >/dev/null
@@ -27,7 +27,7 @@ is 192.0.2.80 in_dns
 step 'a drained unit starts while the agent is down'
 for signal in TERM KILL; do
   systemctl stop web
-  is '' in_dns
+  is NXDOMAIN response in_dns
   systemctl mask -q --runtime muster # or systemd would restart it
   kill "-$signal" "$(property muster MainPID)"
   is 0 property muster MainPID

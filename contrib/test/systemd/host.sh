@@ -14,9 +14,10 @@ from_manual() {
 # property UNIT NAME: prints a property of a unit.
 property() { systemctl show -P "$2" "$1"; }
 
-port_is_free() { [ -z "$(ss -Hlntu src 127.0.0.1:53)" ]; }
+port_is_free() { ss -Hlntu src 127.0.0.1:53 | has_no .; }
 
-query_web() { dig @127.0.0.1 +short +tries=1 +time=5 web.service.consul; }
+# shellcheck disable=SC2120 # response passes arguments
+query_web() { dig @127.0.0.1 +short +tries=1 +time=5 web.service.consul "$@"; }
 
 # configure JSON-MEMBERS: writes the configuration of a single server, readable by the agent.
 configure() {
@@ -31,7 +32,7 @@ without_outage() {
   local client
   rm -f "$tmp/done"
   : >"$tmp/answers"
-  while [ ! -e "$tmp/done" ]; do query_web || echo failed; done >>"$tmp/answers" &
+  while [ ! -e "$tmp/done" ]; do query_web | grep . || echo failed; done >>"$tmp/answers" &
   client=$!
   await 30 'queries before the command' has_answers 3
   "$@" >/dev/null

@@ -45,8 +45,9 @@ service_file() { # NAME JSON-MEMBERS
   chmod 0644 "/etc/muster.d/$1.json"
 }
 web='"address": "192.0.2.80", "check": {"tcp": "127.0.0.2:53", "interval": "1s"}'
-query() { dig @127.0.0.1 +short +tries=1 +time=5 "$1.service.consul"; }
-finding() { muster doctor -format json | jq -r --arg check "$1" '.[] | select(.Check == $check).Level' || true; }
+query() { dig @127.0.0.1 +short +tries=1 +time=5 "$1.service.consul" "${@:2}"; }
+# finding CHECK: prints the level of a finding. doctor may fail because of any finding, but it must print a report.
+finding() { { muster doctor -format json || true; } | jq -nr --arg check "$1" 'input[] | select(.Check == $check).Level'; }
 
 step 'an agent on port 53, behind dnsmasq and systemd-resolved'
 mkdir /var/lib/muster
@@ -122,13 +123,13 @@ full_disk() {
   cat /dev/zero >/var/lib/muster/filler 2>/dev/null || true
   muster maint -enable -service db 2>"$tmp/warning" >/dev/null
   has 'may undo' "$tmp/warning" || fail 'maintenance that is not saved gives no warning'
-  is '' query db
+  is NXDOMAIN response query db
   is FAIL finding unsaved
   rm /var/lib/muster/filler
   is '' finding unsaved
   cat /dev/zero >/var/lib/muster/filler 2>/dev/null || true
   systemctl restart muster
-  is '' query db
+  is NXDOMAIN response query db
   rm /var/lib/muster/filler
 }
 undisturbed full_disk

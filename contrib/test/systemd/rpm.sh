@@ -6,7 +6,8 @@ install_rpm() { rpm --nodeps "$@" /packages/new/*.rpm; }
 install_rpm -i
 configure "$(service 80)"
 systemctl enable --now muster 2>/dev/null
-systemctl enable muster-dns.socket 2>/dev/null && systemctl restart muster
+systemctl enable muster-dns.socket 2>/dev/null
+systemctl restart muster
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer on port 53'
 without_outage install_rpm -U --force
 [ -s /etc/muster.d/site.json ] || fail 'the upgrade removed the configuration'

@@ -7,7 +7,7 @@ drop_in=/etc/systemd/system/muster.service.d/mistake.conf
 
 # outcome prints what a client gets at port 53: a response code, "refused" or "timed out".
 outcome() {
-  dig @127.0.0.1 +tries=1 +time=2 web.service.consul 2>&1 |
+  { dig @127.0.0.1 +tries=1 +time=2 web.service.consul 2>&1 || [ $? = 9 ]; } | # 9 means no reply
     sed -n 's/.*status: \([A-Z]*\),.*/\1/p; s/.*connection \(refused\)$/\1/p; s/.*: \(timed out\)$/\1/p'
 }
 
@@ -136,11 +136,11 @@ stays_down
 
 step 'a stop that fails starts no agent'
 systemctl start muster
-is inactive systemctl is-active muster-retry
+is inactive property muster-retry ActiveState
 printf '[Service]\nKillSignal=SIGKILL\n' >$drop_in
 systemctl daemon-reload
 systemctl stop muster
-is failed systemctl is-active muster
+is failed property muster ActiveState
 stays_down
 correct_mistake
 systemctl start muster
@@ -158,5 +158,5 @@ step 'the change back to "dns": 53'
 systemctl -q disable muster-dns.socket
 from_manual run/install.md port53.json
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after the change'
-is inactive systemctl is-active muster-dns.socket
+is inactive property muster-dns.socket ActiveState
 echo 'units passed'

@@ -105,6 +105,6 @@ stop_load() {
   [ ! -s "$tmp/faults.log" ] || fail "$(wc -l <"$tmp/faults.log") requests have failed"
   is "$holder" read_json "${loaded[0]}" '/v1/kv/lock?consistent' '.[0].Session'
   read_json "${loaded[0]}" '/v1/kv/load/?keys&consistent' '.[] | ltrimstr("load/")' >"$work/stored"
-  is '' grep -vxFf "$work/stored" "$work/writes"
+  has_no -vxFf "$work/stored" "$work/writes" || fail 'these writes are lost'
   echo "ok: $(wc -l <"$work/queries") queries, $(wc -l <"$work/writes") writes, $(wc -l <"$work/watches") wake-ups"
 }
