@@ -69,6 +69,7 @@ judges_output gives
 
 accepts check what a a
 rejects check what a b
+rejects check what '' "$(false)"
 
 step 'messages'
 accepts await_match 0 what 'a*' echo ab

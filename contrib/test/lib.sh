@@ -323,6 +323,8 @@ passed=0 failed=0
 
 # check WHAT WANT GOT: counts a comparison, and prints it if it fails.
 check() {
+  [ -n "$2" ] || fail "$1: a command that fails prints nothing too; use check_output"
+
   if [ "$2" = "$3" ]; then
     passed=$((passed + 1))
   else
