@@ -68,7 +68,7 @@ enroll() {
     twice "$MUSTER" enroll "${places[@]}" -invitation-file invitation >>enroll.log 2>&1
   fi
 }
-twice() { "$@" && "$@" >/dev/null; }
+twice() { "$@" && { capture "$@" || fail "the second run: $(<"$tmp/output")"; }; }
 # start SIDE HOST PORTS [KEYS]: configures and starts an agent.
 start() {
   local program=$MUSTER files=(-config-dir "$tmp/$1$2.d")
@@ -368,7 +368,7 @@ await 60 'Consul finds h3 failed' has_failed h3
 "$consul" force-leave -http-addr "$net.1:8500" -token-file consul.token h3
 is 4 sync_status .Services # those of the external nodes
 check_adoption 8610
-import -overwrite >/dev/null
+import -overwrite >imported || fail "the import: $(<imported)"
 for prefix in first second; do stop_writer $prefix consul muster; done
 await 60 'the program writes a key with its old token' as_program kv/app/size 4
 await 60 'both sides agree' compare -skip nodes
