@@ -128,7 +128,7 @@ run_skipped_tests() {
   mapfile -t packages < <(cut -d' ' -f1 "$tmp/left" | sort -u)
   names=$(cut -d' ' -f2 "$tmp/left" | cut -d/ -f1 | sort -u | paste -sd'|')
   run_tests root as_root go test "${packages[@]}" -run "^($names)\$" -count=1 -json || check 'the tests as root' pass fail
-  check 'tests that root cannot run either' '' "$(skipped_tests root)"
+  check_output 'tests that root cannot run either' '' skipped_tests root
 }
 
 # --- The run
@@ -150,9 +150,9 @@ run_tests newcomer as_newcomer $tests_group go test "${@:-./...}" -count=1 -json
 step 'the skipped tests, as root and with installed programs'
 run_skipped_tests
 
-check 'installed programs that a test has called' '' "$(cat "$home/called" 2>/dev/null)"
-check 'files of the installed agent that a test has used' '' "$(sort -u "$tmp/opened")"
-check 'addresses that a test has sent to' '' "$(reached)"
-check 'what the tests leave in TMPDIR' '' "$(find "$home/tmp" -mindepth 1 -maxdepth 1 ! -name 'go-build*')"
+check_output 'installed programs that a test has called' '' find "$home" -maxdepth 1 -name called -exec cat {} +
+check_output 'files of the installed agent that a test has used' '' sort -u "$tmp/opened"
+check_output 'addresses that a test has sent to' '' reached
+check_output 'what the tests leave in TMPDIR' '' find "$home/tmp" -mindepth 1 -maxdepth 1 ! -name 'go-build*'
 is '192.0.2.11 192.0.2.12' dig_at 127.0.0.1 api.service.consul
 summarize
