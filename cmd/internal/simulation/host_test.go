@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing/synctest"
+	"time"
 
 	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/owndelay/delaytest"
@@ -44,6 +45,7 @@ type host struct {
 
 	programs  atomic.Pointer[memnet.Process]
 	powered   bool
+	rebooted  atomic.Int64 // when the power last returned, in Unix nanoseconds
 	transport *http.Transport
 	backends  map[string]*backend // by instance
 
@@ -115,6 +117,7 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 func (h *host) powerOn() {
 	if !h.powered {
 		h.powered = true
+		h.rebooted.Store(time.Now().UnixNano())
 		h.programs.Store(h.machine.Start())
 		for _, b := range h.backends {
 			b.listen(h)

@@ -86,11 +86,13 @@ func (w *watcher) receive(r reply) {
 }
 
 // block sends blocking queries until one fails. New rights end only a query that is open, so one that begins just after
-// them is short.
+// them is short. So is one after a power cut, because a server starts with the rights of up to 30 s before it.
 func (c *cluster) block(w *watcher, ctx context.Context) {
 	for index := w.get(ctx, w.path); index != "" && wait.Sleep(ctx, 100*time.Millisecond) == nil; {
 		limit := 10 * time.Minute
-		if time.Since(time.Unix(0, c.granted.Load())) < time.Second {
+		justGranted := time.Since(time.Unix(0, c.granted.Load())) < time.Second
+		justRebooted := time.Since(time.Unix(0, w.at.rebooted.Load())) < model.HealTime
+		if justGranted || justRebooted {
 			limit = retryTime
 		}
 		index = w.get(ctx, withParameter(w.path, fmt.Sprintf("wait=%v&index=%s", limit, index)))
