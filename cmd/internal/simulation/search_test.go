@@ -56,11 +56,20 @@ var (
 	})
 )
 
+// parallelIfFull lets clusters run side by side at the full size. The smaller sizes must need little memory.
+func parallelIfFull(t *testing.T) {
+	if testsize.Full {
+		t.Parallel()
+	}
+}
+
 // TestScenarios runs the plans in testdata. Every step must fit.
 func TestScenarios(t *testing.T) {
 	if raceEnabled() {
 		t.Skip("takes minutes with -race; TestSeeds runs the cluster under the detector")
 	}
+	parallelIfFull(t)
+
 	files, err := filepath.Glob("testdata/*.plan")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
@@ -77,9 +86,7 @@ func TestScenarios(t *testing.T) {
 
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			if testsize.Full { // the smaller sizes run beside other packages, and must need little memory
-				t.Parallel()
-			}
+			parallelIfFull(t)
 
 			file := filepath.Join("testdata", name+".plan")
 			text, err := os.ReadFile(file)
@@ -107,6 +114,7 @@ func TestScenarios(t *testing.T) {
 // TestSeeds runs one open and one enrolled cluster. The stage simulation of .ci/run has more seeds.
 func TestSeeds(t *testing.T) {
 	testsize.FullOnly(t)
+	t.Parallel()
 
 	total := reach.Counts{}
 	for seed := range uint64(2) {
