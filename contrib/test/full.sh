@@ -45,6 +45,5 @@ flags=(-count=1 -tags full -timeout 20m)
 status=0
 [ ${#whole[@]} = 0 ] || go test "${flags[@]}" "${whole[@]}" || status=1
 
-# A simulated cluster does not keep a core busy. So twice as many run as there are cores.
-[ ${#partial[@]} = 0 ] || go test "${flags[@]}" -parallel $((2 * $(nproc))) -run "^($names)\$" "${partial[@]}" || status=1
+[ ${#partial[@]} = 0 ] || go test "${flags[@]}" -run "^($names)\$" "${partial[@]}" || status=1
 exit $status
