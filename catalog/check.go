@@ -189,6 +189,8 @@ type LastProbe struct {
 type Unprobed struct {
 	Since time.Time // of the first attempt that gave no result
 	Why   string    // the error of the latest one
+	// TurnedAway says that the cause is not the agent's: a database is full, or refuses the login.
+	TurnedAway bool
 }
 
 // MaxTransitions is how many status changes are kept per check.

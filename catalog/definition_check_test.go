@@ -27,6 +27,8 @@ func withKey(t *testing.T, key string) *CheckDefinition {
 		f.SetBool(true)
 	case reflect.Slice:
 		f.Set(reflect.MakeSlice(f.Type(), 1, 1))
+	case reflect.Pointer:
+		f.Set(reflect.New(f.Type().Elem()))
 	default:
 		f.SetInt(1)
 	}
@@ -57,7 +59,8 @@ func TestEveryKindIsComplete(t *testing.T) {
 				t.Errorf("the option %s selects %s", key, got)
 			}
 		}
-		if s.connects && s.address == nil && s.kind != KindHTTP { // package probes finds the address in a URL
+		mayHold := s.connects && !s.kind.IsDatabase()
+		if mayHold && s.address == nil && s.kind != KindHTTP { // package probes finds the address in a URL
 			t.Errorf("%s has no address to hold a connection to", s.kind)
 		}
 	}

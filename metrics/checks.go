@@ -8,13 +8,14 @@ import (
 
 // Checks counts this agent's probes, and measures how fast failures reach the catalog and DNS.
 type Checks struct {
-	states   map[string]prometheus.Gauge
-	unprobed prometheus.Gauge
-	duration *prometheus.HistogramVec
-	results  *prometheus.CounterVec
-	applied  prometheus.Observer
-	answered prometheus.Observer
-	woken    map[string]prometheus.Counter
+	states     map[string]prometheus.Gauge
+	unprobed   prometheus.Gauge
+	turnedAway prometheus.Gauge
+	duration   *prometheus.HistogramVec
+	results    *prometheus.CounterVec
+	applied    prometheus.Observer
+	answered   prometheus.Observer
+	woken      map[string]prometheus.Counter
 }
 
 func newChecks(reg prometheus.Registerer) *Checks {
@@ -26,6 +27,10 @@ func newChecks(reg prometheus.Registerer) *Checks {
 		Name: "muster_checks_unprobed",
 		Help: "Checks that this agent cannot probe, for example because it may start no more processes. They keep their last status.",
 	})
+	turnedAway := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_checks_turned_away",
+		Help: "Checks of this agent whose database is full, or refuses their login. They keep their last status.",
+	})
 	duration := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "muster_probe_duration_seconds",
 		Help:    "Time one probe took, by kind of check.",
@@ -33,7 +38,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	}, []string{"kind"})
 	results := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_probe_results_total",
-		Help: "Probes run, by kind of check and result. The status none means that the agent could not run the probe.",
+		Help: "Probes run, by kind of check and result. The status none means that the agent could not run the probe, or that a database turned it away.",
 	}, []string{"kind", "status"})
 	applied := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "muster_failure_seen_to_applied_seconds",
@@ -49,10 +54,10 @@ func newChecks(reg prometheus.Registerer) *Checks {
 		Name: "muster_probe_wakes_total",
 		Help: "Extra probes between intervals, by cause: a held connection ended, a process exited, or a listening socket closed or opened.",
 	}, []string{"by"})
-	reg.MustRegister(states, unprobed, duration, results, applied, answered, woken)
+	reg.MustRegister(states, unprobed, turnedAway, duration, results, applied, answered, woken)
 	c := &Checks{
 		states: map[string]prometheus.Gauge{}, duration: duration, results: results, applied: applied, answered: answered,
-		woken: map[string]prometheus.Counter{}, unprobed: unprobed,
+		woken: map[string]prometheus.Counter{}, unprobed: unprobed, turnedAway: turnedAway,
 	}
 	for _, by := range []string{"connection", "process", "listener"} {
 		c.woken[by] = woken.WithLabelValues(by)
@@ -79,8 +84,11 @@ func (c *Checks) Set(passing, warning, critical int) {
 	c.states["critical"].Set(float64(critical))
 }
 
-// SetUnprobed records how many checks this agent cannot probe.
-func (c *Checks) SetUnprobed(n int) { c.unprobed.Set(float64(n)) }
+// SetUnprobed records how many checks this agent cannot probe, and how many more their databases turn away.
+func (c *Checks) SetUnprobed(unprobed, turnedAway int) {
+	c.unprobed.Set(float64(unprobed))
+	c.turnedAway.Set(float64(turnedAway))
+}
 
 // Probed records one probe: its kind, its status ("none" if inconclusive) and its duration.
 func (c *Checks) Probed(kind, status string, took time.Duration) {

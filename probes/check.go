@@ -39,7 +39,7 @@ type check struct {
 	reregistered chan struct{}  // signals that the service was registered again
 	recheck      chan struct{}  // see [Runner.Recheck]
 
-	// unprobed is nil unless the last probe was inconclusive. Only the probing goroutine writes it.
+	// unprobed is nil unless the last probe was inconclusive or turned away. Only the probing goroutine writes it.
 	unprobed atomic.Pointer[catalog.Unprobed]
 
 	// mu is held during each report, so reports keep their order and none follows stop.
@@ -232,9 +232,11 @@ func (c *check) logChange(res health.Result) {
 	case c.state.unconfirmed() && c.refused:
 		c.log.Info("check fails, which may be a restart", "output", output)
 	case c.state.unconfirmed():
-		c.log.Info("check fails, and its sessions end if that lasts", "output", output)
+		c.log.Info("check fails, which may be a short failure", "output", output)
 	case res.LateCause == catalog.Flaky:
 		c.log.Info("check is flaky: it fails some of its probes", "output", truncate(c.state.flakiness.lastFailure, loggedOutput))
+	case res.LateCause == catalog.Slow && c.isTurnedAway():
+		c.log.Info("check counts as slow while its database turns it away")
 	case res.LateCause == catalog.Slow:
 		c.log.Warn("check is slow: its probe takes much longer than usual", "usual", c.slowness.usual().Round(time.Millisecond))
 	case s == c.reported && c.reportedAs == health.Late:

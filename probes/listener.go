@@ -245,6 +245,19 @@ func (w *listenerWatch) dialing(address string) {
 	l.targets[at].watches[w], w.dialed[at] = true, true
 }
 
+// keep goes on watching the same addresses, for a probe that does not dial.
+func (w *listenerWatch) keep() {
+	if w == nil {
+		return
+	}
+
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
+	for at := range w.dialed {
+		w.dialed[at] = true
+	}
+}
+
 // destination returns where a connection to a dialer's address arrives. A missing or unspecified host means loopback.
 func destination(address string) (netip.AddrPort, bool) {
 	if strings.HasPrefix(address, ":") {

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -105,21 +102,11 @@ func (w *processWatch) wakeOnce(pid int) {
 
 // readPidFile returns the process ID on the first line of a file. Errors never reveal the file's content.
 func readPidFile(name string) (int, error) {
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a FIFO would block
+	text, err := readStart(name, 64)
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil {
-		return 0, err
-	} else if !info.Mode().IsRegular() {
-		return 0, fmt.Errorf("%s is not a regular file", name)
-	}
-	text, err := io.ReadAll(io.LimitReader(f, 64))
-	if err != nil {
-		return 0, err
-	}
-	first, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
+	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	if err != nil || pid < 1 {
 		return 0, fmt.Errorf("%s holds no process id", name)

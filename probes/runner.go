@@ -43,7 +43,7 @@ type Config struct {
 	// different checks are concurrent; calls for one check are not. Report must not call the Runner. After an error,
 	// the status is reported again at the next probe, after a second (alias) or after a TTL.
 	Report func(checkID string, result health.Result) error
-	// State is this agent's copy of the catalog, which aliases read.
+	// State is this agent's copy of the catalog, which aliases and the checks of a database's role read.
 	State *state.State
 	// Visible returns the part of a snapshot that a check's token may read. Nil means all of it.
 	Visible func(snap *state.Snapshot, checkID string) *state.Snapshot
@@ -90,6 +90,7 @@ type Runner struct {
 	fastSlots  chan struct{} // in place of slots, for fast checks
 	restraint  restraint     // of regular probes
 	held       *connBudget
+	pauses     handshakePauses
 	listeners  *listenerPoller // nil if sockets are not watched
 	saved      savedState
 	fewChecks  atomic.Bool // each check has a beat of its own

@@ -52,6 +52,15 @@ func (s *slowness) waiting(waited time.Duration, now time.Time) bool {
 	return true
 }
 
+// turnedAway makes a check slow until its next prompt success.
+func (s *slowness) turnedAway(now time.Time) {
+	s.overdue = false
+	if !s.slow {
+		s.slow = true
+		s.since = now
+	}
+}
+
 // usual returns the usual duration, or 0 if there is none.
 func (s *slowness) usual() time.Duration {
 	if len(s.durations) == 0 {
@@ -137,6 +146,8 @@ func (a attempt) showsPace() bool { return a.delay <= a.took/2 }
 
 // noteRestart tells a check that its program may have been replaced.
 func (c *check) noteRestart() {
+	c.runner.pauses.cutShort(&c.def)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.slowness.restart(time.Now())

@@ -23,34 +23,40 @@ func (r *Runner) Unprobed(checkID string) catalog.Unprobed {
 	return catalog.Unprobed{}
 }
 
-// CountUnprobed returns how many checks the agent cannot probe.
-func (r *Runner) CountUnprobed() (n int) {
+// CountUnprobed returns how many checks the agent cannot probe, and how many more their databases turn away.
+func (r *Runner) CountUnprobed() (unprobed, turnedAway int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	for _, c := range r.checks {
-		if c.unprobed.Load() != nil {
-			n++
+		switch u := c.unprobed.Load(); {
+		case u == nil:
+		case u.TurnedAway:
+			turnedAway++
+		default:
+			unprobed++
 		}
 	}
-	return n
+	return unprobed, turnedAway
 }
 
-// handleInconclusive returns whether a result has no status. It records such a result, passes it to
-// Config.ReportInconclusive, and logs the first in a row. The check's status does not change.
+func (c *check) isTurnedAway() bool {
+	u := c.unprobed.Load()
+	return u != nil && u.TurnedAway
+}
+
+// handleInconclusive returns whether a result has no status. It records such a result, and passes it on. The check's
+// status does not change.
 func (c *check) handleInconclusive(res Result) bool {
+	isRepeated := c.recordUnprobed(res)
 	if res.Status != "" {
-		c.unprobed.Store(nil)
 		return false
 	}
 
-	now := catalog.Unprobed{Since: time.Now(), Why: truncate(res.Output, loggedOutput)}
-	if before := c.unprobed.Load(); before != nil {
-		now.Since = before.Since
-	} else {
-		c.log.Error("agent cannot probe", "error", res.Output)
+	if res.turnedAway {
+		c.reportTurnedAway(res, isRepeated)
+		return true
 	}
-	c.unprobed.Store(&now)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,4 +64,27 @@ func (c *check) handleInconclusive(res Result) bool {
 		report(c.def.ID, truncate(res.Output, outputLimit(&c.def)))
 	}
 	return true
+}
+
+// recordUnprobed updates c.unprobed after any probe. It logs the first in a row that has learned nothing, and returns
+// true for the others.
+func (c *check) recordUnprobed(res Result) (isRepeated bool) {
+	if res.Status != "" && !res.turnedAway {
+		c.unprobed.Store(nil)
+		return false
+	}
+
+	now := catalog.Unprobed{Since: time.Now(), Why: truncate(res.Output, loggedOutput), TurnedAway: res.turnedAway}
+	before := c.unprobed.Load()
+	switch {
+	case before != nil:
+		now.Since = before.Since
+	case res.turnedAway:
+		c.log.Warn("database turns the check away", "output", now.Why)
+	default:
+		c.log.Error("agent cannot probe", "error", res.Output)
+	}
+
+	c.unprobed.Store(&now)
+	return before != nil
 }

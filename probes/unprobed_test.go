@@ -36,13 +36,14 @@ func TestUnprobedSaysSinceWhenAndWhy(t *testing.T) {
 		if want := "script: fork/exec /bin/check: " + syscall.EAGAIN.Error(); got.Why != want {
 			t.Errorf("the reason is %q, want %q", got.Why, want)
 		}
-		if n := r.CountUnprobed(); n != 1 {
+		if n, _ := r.CountUnprobed(); n != 1 {
 			t.Errorf("%d checks count as unprobed, want only db", n)
 		}
 
 		atLimit.Store(false)
 		advance(time.Second)
-		if got := r.Unprobed("db"); got != (catalog.Unprobed{}) || r.CountUnprobed() != 0 {
+		left, _ := r.CountUnprobed()
+		if got := r.Unprobed("db"); got != (catalog.Unprobed{}) || left != 0 {
 			t.Errorf("a probe with a result leaves %v", got)
 		}
 	})

@@ -220,6 +220,8 @@ type CheckStanding struct {
 type Unprobed struct {
 	Since time.Time
 	Why   string
+	// TurnedAway says that the cause is not the agent's: a database is full, or refuses the login.
+	TurnedAway bool `json:",omitempty"`
 }
 
 // LastProbe is the latest probe of a check that has given a result. It is empty if there is none.

@@ -151,6 +151,8 @@ type ExplainedInstance struct {
 	Datacenter string `json:",omitempty"`
 	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.
 	LoopbackOnly string `json:",omitempty"`
+	// StrayTarget is the address of another instance, if the health checks probe only others. Only its own agent knows.
+	StrayTarget string `json:",omitempty"`
 	// TagChecks are the checks of the instance's tag rules. Only its own agent knows them.
 	TagChecks []ExplainedTagCheck `json:",omitempty"`
 }

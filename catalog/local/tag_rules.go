@@ -21,7 +21,15 @@ func (e *edit) keepTagRules(def *catalog.ServiceDefinition, replaceChecks bool) 
 	if !def.KeepsTagRules(row, replaceChecks) {
 		return false
 	}
-	def.TagRules = old.def.TagRules
+
+	// The definition is saved now. A file's check must not be: it may have a secret, or a form that 0.6.0 cannot read.
+	def.TagRules = slices.Clone(old.def.TagRules)
+	for n, r := range def.TagRules {
+		if r.Check != nil && old.from == fromConfig {
+			def.TagRules[n].Check = &catalog.CheckDefinition{} // it only says that the rule has a check
+		}
+	}
+
 	def.Tags = slices.DeleteFunc(slices.Clone(def.Tags), row.HasTagRule)
 	return true
 }

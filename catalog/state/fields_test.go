@@ -140,7 +140,10 @@ func storedStructs(t *testing.T) map[string]reflect.Type {
 	return found
 }
 
-func isStored(f reflect.StructField) bool { return f.IsExported() && f.Tag.Get("json") != "-" }
+func isStored(f reflect.StructField) bool {
+	onlyInFiles := f.Type == reflect.TypeFor[*catalog.DatabaseCheck]() // see TestTheCatalogGetsNoDatabaseCheck
+	return f.IsExported() && f.Tag.Get("json") != "-" && !onlyInFiles
+}
 
 // A struct that a release stores gets new fields only with a tag `level`. The file changes only with releasedLevel.
 func TestNewFieldsHaveALevel(t *testing.T) {

@@ -17,6 +17,7 @@ const (
 	TTLChecks    Int  = "agent.check_ttls"
 	TagChecks    Int  = "agent.tag_checks"    // missing if there are none
 	LoopbackOnly Text = "agent.loopback_only" // addresses in DNS whose port is open only on loopback
+	StrayChecks  Text = "agent.stray_checks"  // instances whose health checks probe only other instances
 	Unsaved      Text = "agent.unsaved"       // why changes that are in effect are not on disk
 )
 

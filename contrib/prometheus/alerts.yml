@@ -372,6 +372,18 @@ groups:
           description: "Check what they share, such as the network or a database. muster checks -all lists them."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercheckscritical"
 
+      - alert: MusterChecksTurnedAway
+        expr: muster_checks_turned_away > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
+            | query }}{{ .Labels.node }}: {{ end -}}
+            A database turns away {{ $value }} of the checks at {{ $labels.instance }}
+          description: "The database is full, or refuses the login. muster checks there has its message."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksturnedaway"
+
       - alert: MusterChecksUnprobed
         expr: muster_checks_unprobed > 0
         for: 5m

@@ -421,6 +421,23 @@ tests:
           - {labels: '{alertname="MusterDatacenterLost"}', value: 1}
           - {labels: '{alertname="MusterFailureSlow"}', value: 1}
 
+  - name: a database turns checks away
+    interval: 1m
+    input_series:
+      - {series: 'muster_agent_info{job="muster", instance="a", node="db1"}', values: '1x10'}
+      - {series: 'muster_checks_turned_away{job="muster", instance="a"}', values: '0 2x9'}
+      - {series: 'muster_checks_turned_away{job="muster", instance="b"}', values: '0 1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 5m45s, alertname: MusterChecksTurnedAway}
+      - eval_time: 6m
+        alertname: MusterChecksTurnedAway
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a}
+            exp_annotations:
+              summary: "db1: A database turns away 2 of the checks at a"
+              description: "The database is full, or refuses the login. muster checks there has its message."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksturnedaway"
+
   - name: the agent a cannot start processes, and the agent b only for four minutes
     interval: 1m
     input_series:

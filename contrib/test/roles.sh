@@ -17,16 +17,18 @@ primary_is() { for host in a b; do await_match 30 "$host answers '$1'" "$1" quer
 no_primary() { for host in a b; do is NXDOMAIN response query $host primary.redis.service; done; }
 run_redis() {
   spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 \
-    --replica-announce-ip "${ip[$1]}" --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
+    --replica-announce-ip "${ip[$1]}" --dir "$tmp" --dbfilename "$1.rdb" --user muster on '>secret' +ping +info "${@:2}"
   redis[$1]=$!
 }
 # manual_file HOST HEADING: prints the first service file below a heading of the manual, for a host's address.
 manual_file() {
-  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' | sed -E "s/ADDRESS|127.0.0.1/${ip[$1]}/"
+  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' |
+    sed "s/127.0.0.1/${ip[$1]}/; s|/etc/db.secret|$tmp/db.secret|"
 }
 service_file() { manual_file "$1" 'Name the primary'; }
 
 step 'a primary and a replica'
+echo secret >"$tmp/db.secret"
 init server
 start server
 ready server
@@ -42,9 +44,22 @@ is "${ip[a]} ${ip[b]}" query server redis.service
 critical() { api b /v1/health/state/critical | jq length; }
 is 0 critical
 await_match 30 'why explains the replica' "*the tag's check does not pass*" at b why primary.redis.service.consul
-await_match 30 'why shows the output of the check' '*the check of the tag "primary" is critical*role:slave*' at b why primary.redis.service.consul
+await_match 30 'why shows the output of the check' '*the check of the tag "primary" is critical*is a replica*' at b why primary.redis.service.consul
 tag_check() { json '.[] | select(.CheckID == "_service_tag:redis:primary").Status' at "$1" checks; }
 is critical tag_check b
+
+step 'a file with the address of the first host is copied to the second'
+service_file b | jq ".service.check = {tcp: \"${ip[a]}:6379\", interval: \"1s\"}" >"$tmp/b.d/redis.json"
+at b reload >/dev/null
+await_match 30 'why says so' "*redis on b probes another instance, ${ip[a]}:6379; write {self}*" at b why redis
+await_match 30 'doctor says so' "*redis probes ${ip[a]}:6379*{self}*" at b doctor
+service_file b >"$tmp/b.d/redis.json"
+at b reload >/dev/null
+
+step 'over HTTP, {self} says that it needs a file'
+api b /v1/agent/service/register -X PUT -d '{"Name": "copy", "Port": 6379, "Check": {"TCP": "{self}", "Interval": "1s"}}'
+await_match 30 'the check says so' "*{self} works only in the agent's config files*" api b /v1/agent/checks
+api b /v1/agent/service/deregister/copy -X PUT
 
 step 'the primary dies, and the replica is promoted'
 index=$(api b '/v1/health/service/redis?tag=primary' -o /dev/null -w '%header{x-consul-index}')
@@ -77,7 +92,7 @@ no_primary
 run_redis b --lua-time-limit 1
 primary_is "${ip[b]}"
 spawn script redis-cli -h "${ip[b]}" eval 'while true do end' 0
-await_match 30 'the check sees the error' '*-BUSY*' at b why primary.redis.service.consul
+await_match 30 'the check sees the error' '*BUSY*' at b why primary.redis.service.consul
 no_primary
 tell b script kill
 primary_is "${ip[b]}"
@@ -85,7 +100,7 @@ rm "$tmp/server.d/grace.json"
 at server reload >/dev/null
 
 step 'a reload adds a check, which passes only after the grace'
-service_file b | jq '.service.checks = [{id: "slow", tcp: .service.check.tcp, interval: "1s", success_before_passing: 8}]' >"$tmp/b.d/redis.json"
+service_file b | jq '.service.checks = [{id: "slow", tcp: "{self}", interval: "1s", success_before_passing: 8}]' >"$tmp/b.d/redis.json"
 at b reload >/dev/null
 slow_check() { api server /v1/health/checks/redis | jq -r '.[] | select(.CheckID == "slow").Status'; }
 await_match 30 'the new check passes' passing slow_check
@@ -94,7 +109,7 @@ primary_is "${ip[b]}"
 step 'a script reads the service and registers it again'
 for host in a b; do
   read_back=$(api $host /v1/agent/service/redis | jq '.Name = .Service | .Meta.edited = "yes"')
-  is false jq 'tostring | contains("INFO replication")' <<<"$read_back"
+  is false jq 'tostring | contains("db.secret")' <<<"$read_back"
   api $host /v1/agent/service/register -X PUT -d "$read_back"
 done
 edited() { api server /v1/catalog/service/redis | jq '[.[] | select(.ServiceMeta.edited)] | length'; }

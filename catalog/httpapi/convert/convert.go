@@ -296,5 +296,5 @@ func Unprobed(u catalog.Unprobed) *api.Unprobed {
 	if u.Since.IsZero() {
 		return nil
 	}
-	return &api.Unprobed{Since: u.Since, Why: u.Why}
+	return &api.Unprobed{Since: u.Since, Why: u.Why, TurnedAway: u.TurnedAway}
 }

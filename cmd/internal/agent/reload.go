@@ -134,6 +134,7 @@ func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.SetLevel(next.LogLevel)
 	a.registrar.SyncProbes()
+	a.runner.EndPauses()
 	a.watches.Set(next.Watches)
 	for _, w := range next.Warnings {
 		if !slices.Contains(old.Warnings, w) {

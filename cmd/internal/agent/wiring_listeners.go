@@ -124,7 +124,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	if a.dns != nil {
 		deps.DNS = &apibackend.Explainer{
 			Version: a.opts.Version, Node: a.node, DNS: a.dns, Syncer: a.syncer, Observer: a.observer, Registrations: a.registrar, Sources: sources,
-			Probes: a.runner, Files: a.cfgFiles,
+			Store: a.store, Probes: a.runner, Files: a.cfgFiles,
 		}
 	}
 	if err := a.role.buildServices(cfg, &deps); err != nil {

@@ -34,6 +34,10 @@ var foreignByName = sync.OnceValue(func() map[string]foreignKey {
 
 // lookup implements decode.Options.Known. A key with an empty value is accepted silently.
 func (f *foreignKeys) lookup(key decode.ForeignKey) (refusal string, known bool) {
+	if advice := databaseKeyAdvice(key.Path); advice != "" {
+		return advice, true
+	}
+
 	folded, within := genericPath(key.Path)
 	k, ok := foreignByName()[folded]
 	switch {

@@ -2,11 +2,12 @@ package config
 
 import (
 	"fmt"
+	"strings"
 
 	"muster/catalog"
 )
 
-// checkPaths reports each check outside a service that has only a path, while its service has no address or port for it.
+// checkPaths reports each check outside a service that follows it, while its service has no address or port for it.
 // A service that the files lack may come over HTTP, so the agent's store judges its checks. One that the store will not
 // run gets a warning.
 func (b *builder) checkPaths() {
@@ -26,11 +27,45 @@ func (b *builder) checkPaths() {
 			case p.def.ServiceID == "":
 			case known:
 				b.definition(s, p.at, !s.invalid(p.at), service.ValidateCheck(&p.def))
+				b.checkSecretsHost(s, p.at, &service, &p.def)
 			case p.def.HasOnlyPath() && p.def.SendsSecret():
 				why := fmt.Sprintf("the check has only a path and may send a secret, so it is critical unless a file "+
 					"defines service %q; define it in one, or write a whole URL", p.def.ServiceID)
 				b.warn(s.pos.Problem(p.at+".http", why).Error())
+			case p.def.FollowsService() && p.def.SendsSecret():
+				why := fmt.Sprintf("the check may send a secret, so it is critical unless a file defines service %q; "+
+					"define it in one", p.def.ServiceID)
+				b.warn(s.pos.Problem(p.at+"."+p.def.Type(), why).Error())
 			}
 		}
 	}
+}
+
+// checkSecretsHost refuses a check that would follow its service to a name that muster answers itself. Whoever may
+// register db.node.consul could give it an address of their own, and would get the password. A certificate prevents that.
+func (b *builder) checkSecretsHost(s *source, at string, service *catalog.ServiceDefinition, c *catalog.CheckDefinition) {
+	if !c.FollowsService() || !c.SendsSecret() || c.VerifiesTLS() || !b.isInOwnDomain(service.OwnHost()) {
+		return
+	}
+
+	why := fmt.Sprintf("the check may send a secret to %q, and a registration can change what that name means; "+
+		"give the service an IP address, or let the check verify TLS", service.OwnHost())
+	problem := s.pos.Problem(at+"."+c.Type(), why)
+
+	if c.HasOnlyPath() { // 0.6.0 runs it, as it runs a whole URL with that name
+		b.warn(problem.Error())
+		return
+	}
+	b.problems = append(b.problems, problem)
+}
+
+func (b *builder) isInOwnDomain(host string) bool {
+	dotted := func(name string) string { return "." + strings.ToLower(strings.Trim(name, ".")) }
+
+	for _, domain := range []string{b.cfg.DNS.Domain, b.cfg.DNS.AltDomain} {
+		if domain != "" && strings.HasSuffix(dotted(host), dotted(domain)) {
+			return true
+		}
+	}
+	return false
 }

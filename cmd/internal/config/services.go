@@ -155,6 +155,7 @@ func (b *builder) service(s *source, p located[catalog.ServiceDefinition], servi
 		at := p.at + checkPath(&def, i)
 		b.script(s, at, &c)
 		b.warnOfCheck(s, at, &c)
+		b.checkSecretsHost(s, at, &def, &c)
 		if own && !catalog.IsTagCheck(c.ID) && !clashesWithin(&def, i) { // def.Validate reports those
 			b.claim(checks, "check id", c.ID, s, at+".id")
 		}
@@ -240,6 +241,8 @@ func (b *builder) warnOfCheck(s *source, at string, c *catalog.CheckDefinition) 
 	for _, w := range c.Warnings() {
 		b.warn(s.pos.Problem(at+"."+w.Field, w.Message).Error())
 	}
+
+	b.warnOfPasswordFile(s, at, c)
 }
 
 // idPath returns the path of a definition's ID, or of its name if that serves as the ID.

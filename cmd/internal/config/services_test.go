@@ -91,7 +91,7 @@ func TestDefinitionProblems(t *testing.T) {
 			`a.json:1:42: service.check.htpp: unknown key, did you mean "http"?`}},
 		{"of a check", []file{{"a.json", `{"checks": [{"ttl": "1m"}, {"name": "c"}]}`}}, []string{
 			"a.json:1:13: checks[0].name: a check needs a name or an id",
-			"a.json:1:28: checks[1]: does not say what to probe: set one of http, tcp, udp, grpc, dns, icmp, ttl, args, os_service, file, alias_service, alias_node"}},
+			"a.json:1:28: checks[1]: does not say what to probe: set one of http, tcp, udp, grpc, dns, icmp, postgres, mysql, redis, ttl, args, os_service, file, alias_service, alias_node"}},
 		{"kind that is missing is reported once", []file{{"a.json", `{"check": {"name": "c", "docker_container_id": "f972", "shell": "/bin/sh", "interval": "1s"}}`}}, []string{
 			`a.json:1:25: check.docker_container_id: write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`}},
 		{"same service id in two files", []file{{"a.json", `{"service": {"name": "api", "check": {"ttl": "1m"}}}`}, {"b.json", "{\"services\": [{\"name\": \"x\"},\n{\"name\": \"y\", \"id\": \"api\", \"check\": {\"ttl\": \"1m\"}}]}"}}, []string{

@@ -136,5 +136,8 @@ func outputSummary(k *api.CheckStanding) string {
 // describeUnprobed returns one line. It is not shortened, because an error ends with its cause.
 func describeUnprobed(u *api.Unprobed) string {
 	why, _, _ := strings.Cut(terminal.Printable(u.Why), "\n")
+	if u.TurnedAway {
+		return fmt.Sprintf("turned away since %s: %s", u.Since.Format(time.RFC3339), why)
+	}
 	return fmt.Sprintf("not probed since %s: %s", u.Since.Format(time.RFC3339), why)
 }

@@ -261,6 +261,7 @@ func causeRows(n *api.ExplainedName, verbose bool) (rows [][]string) {
 	rows = append(rows, datacenterRows(n)...)
 	rows = append(rows, urlRows(n)...)
 	rows = append(rows, loopbackRows(n)...)
+	rows = append(rows, strayRows(n)...)
 	rows = append(rows, writtenRows(n)...)
 	if b := n.Brake; b != nil {
 		rows = append(rows, []string{"Brake:", brakeText(b, verbose)})
@@ -303,6 +304,17 @@ func loopbackRows(n *api.ExplainedName) (rows [][]string) {
 	for _, c := range n.Considered {
 		if c.LoopbackOnly != "" {
 			text := fmt.Sprintf("%s listens on loopback, but not on %s, which DNS gives out", c.ID, c.LoopbackOnly)
+			rows = append(rows, []string{"Hint:", terminal.Printable(text)})
+		}
+	}
+	return rows
+}
+
+// strayRows names the instances of the agent's host whose checks probe only other instances.
+func strayRows(n *api.ExplainedName) (rows [][]string) {
+	for _, c := range n.Considered {
+		if c.StrayTarget != "" {
+			text := fmt.Sprintf("the check of %s on %s probes another instance, %s; write {self} in its file", c.ID, c.Node, c.StrayTarget)
 			rows = append(rows, []string{"Hint:", terminal.Printable(text)})
 		}
 	}

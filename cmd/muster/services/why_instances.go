@@ -126,11 +126,15 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
 			continue
 		}
-		if check.Unprobed != nil {
+		isTurnedAway := check.Unprobed != nil && check.Unprobed.TurnedAway
+		if isTurnedAway {
+			fmt.Fprintf(w, "\n%s: %s, and stays so while the database turns it away\n", who, describeCheck(&check))
+			fmt.Fprintf(w, "    %s\n", describeUnprobed(check.Unprobed))
+		} else if check.Unprobed != nil {
 			fmt.Fprintf(w, "\n%s: %s, but its agent cannot probe it\n", who, describeCheck(&check))
 			fmt.Fprintf(w, "    %s\n", describeUnprobed(check.Unprobed))
 		}
-		if c.Late && check.Late {
+		if c.Late && check.Late && !isTurnedAway {
 			fmt.Fprintf(w, "\n%s: %s, but %s\n", who, describeCheck(&check), catalog.LateCause(check.LateCause).Word())
 			printLateness(w, &check)
 		}
@@ -170,6 +174,12 @@ func printLateness(w io.Writer, check *api.ExplainedCheck) {
 	case catalog.Slow:
 		fmt.Fprintln(w, "    Its latest probe takes over twice as long as usual. The check fails only at its timeout.")
 		fmt.Fprintln(w, "    This ends with the first reply in time, or when the slower pace has become the usual one.")
+		if catalog.Kind(check.Type).IsDatabase() {
+			fmt.Fprintln(w, "    A database that is full or refuses the login counts as slow too. Its last reply:")
+			for _, line := range firstLines(check.Output) {
+				fmt.Fprintf(w, "      %s\n", line)
+			}
+		}
 	case catalog.Flaky:
 		fmt.Fprintln(w, "    Its failures keep returning. This ends at the latest when six probes in a row succeed.")
 		printLastFailure(w, check.Output)

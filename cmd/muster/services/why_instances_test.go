@@ -53,6 +53,24 @@ db on n1: the check of the tag "primary" is passing
 	}
 }
 
+func TestWhyGivesTheMessageOfAFullDatabase(t *testing.T) {
+	check := api.ExplainedCheck{
+		CheckID: "db", Type: "mysql", Status: "passing", Late: true, LateCause: "slow",
+		Unprobed: &api.Unprobed{Since: noon, Why: "Too many connections", TurnedAway: true},
+	}
+
+	var out strings.Builder
+	printChecks(&out, &api.ExplainedInstance{ID: "db", Node: "n1", In: true, Late: true, Checks: []api.ExplainedCheck{check}}, false)
+
+	want := `
+db on n1: check "db" (mysql) is passing, and stays so while the database turns it away
+    turned away since 2026-03-01T12:00:00+01:00: Too many connections
+`
+	if out.String() != want {
+		t.Errorf("got:%s\nwant:%s", &out, want)
+	}
+}
+
 func TestWhyNamesAHostOutOfReach(t *testing.T) {
 	for name, c := range map[string]api.ExplainedInstance{
 		"it is left out": {OutOfReach: true, Why: "cannot reach its host"},

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The manual's check for PostgreSQL.
+# The recipe of 0.6.0 for PostgreSQL.
 
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 mount -t tmpfs -o mode=755 tmpfs /etc/postgresql # psql would take the port from this machine's clusters

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The manual's check for Redis.
+# The recipe of 0.6.0 for Redis.
 
 run_redis() {
   spawn redis redis-server --dir "$tmp" --save '' --repl-diskless-sync-delay 0 "$@"
@@ -22,9 +22,9 @@ run_redis --key-load-delay 2000 --loading-process-events-interval-bytes 1024
 fails redis -LOADING
 
 step 'the files of use/primaries.md fail then too'
-primaries=$(block_with "$repo/contrib/docs/use/primaries.md" json '"name": "redis"' | filled)
+primaries=$(block_with "$repo/contrib/docs/use/primaries.md" json '"name": "redis"' | sed 's|"user": "muster", "password_file": "/etc/db.secret",\?||')
 change_services a < <(jq -s '{services: [to_entries[] | .value.service + {name: "redis-\(.key)"}]}' <<<"$primaries")
-loading() { api a /v1/agent/checks | jq -r '.[] | select(.Status == "critical" and (.Output | contains("-LOADING"))).ServiceName'; }
+loading() { api a /v1/agent/checks | jq -r '.[] | select(.Status == "critical" and (.Output | contains("LOADING"))).ServiceName'; }
 is 'redis-0 redis-1' loading
 is NXDOMAIN rcode "${ip[server]}" primary.redis-0.service.consul
 change_services a < <(recipe Redis json)

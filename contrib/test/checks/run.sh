@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs the checks of the manual against real programs, in a cluster from `muster init`. Clients probe, and the server is asked.
+# The databases have the recipes of 0.6.0 here, and those of the manual in ../databases.
 # Usage: [PARTS='postgres mariadb redis hold web https'] contrib/test/checks/run.sh [MUSTER-BINARY]
 #
 # The parts mostly wait, so they run side by side. Each has its own cluster, network and /run.
@@ -26,38 +27,7 @@ if ! isolate --net --mount; then
   skip "$PARTS, because this machine allows no namespaces"
   exit
 fi
-. "$repo/contrib/test/lib/hosts.sh"
-. "$repo/contrib/test/lib/users.sh"
-. "$repo/contrib/test/systemd/manual.sh"
-unset "${!PG@}" "${!MYSQL_@}"
-
-# --- A host like that of a package: the agent has a user of its own, and the databases have their usual sockets
-
-cd "$tmp"
-mount -t tmpfs tmpfs /run
-install "$MUSTER" "$tmp/muster"
-add_user muster 64123
-
-# spawn_as USER NAME COMMAND...: like spawn.
-spawn_as() { spawn "$2" setpriv --reuid "$1" --regid "$(id -g "$1")" --clear-groups --reset-env "${@:3}"; }
-
-# add_client HOST: starts a client, with the standard input as its file of services.
-add_client() {
-  local services
-  services=$(cat)
-  enroll "$1" "$clients" >/dev/null
-  echo "$services" >"$tmp/$1.d/services.json"
-
-  chown -R muster "$tmp/$1" "$tmp/$1.d"
-  spawn_as muster "$1" "$tmp/muster" agent -config-dir "$tmp/$1.d"
-  ready "$1"
-}
-
-# change_services HOST: replaces a client's services with the standard input.
-change_services() {
-  cat >"$tmp/$1.d/services.json"
-  at "$1" reload >/dev/null
-}
+. "$repo/contrib/test/lib/checked_hosts.sh"
 
 # run_nginx SERVERS: starts nginx as one process, whose pid is $nginx.
 run_nginx() {
@@ -65,21 +35,6 @@ run_nginx() {
   spawn nginx nginx -e stderr -c "$tmp/nginx.conf"
   # shellcheck disable=SC2034 # for the parts
   nginx=$!
-}
-
-# filled fills in the placeholders of the manual for the client a.
-filled() { sed "s/ADDRESS/${ip[a]}/; s/CHECK_SECRET/secret/"; }
-
-# save_password FILE: runs the block of the manual that writes a check's password. This script is root already.
-save_password() { block_with "$repo/contrib/docs/reference/health.md" sh "$1" | filled | sed 's/sudo //' | sh -e; }
-
-# recipe HEADING LANGUAGE: prints the first block of code in that language below a heading of the manual.
-recipe() {
-  awk -v heading="$1" -v fence='```'"$2" '
-    $0 ~ "^#+ " heading "$" { below = 1 }
-    inside && /^```/ { exit }
-    inside { print }
-    below && $0 == fence { inside = 1 }' "$repo"/contrib/docs/{use/services,reference/health}.md | filled | grep .
 }
 
 # results prints the status and output of each check of the client a.

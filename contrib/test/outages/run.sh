@@ -3,7 +3,7 @@
 # to the unchanged rules, for as long as such events last.
 # Usage: contrib/test/outages/run.sh [MUSTER-BINARY]
 . "$(dirname "$0")/../lib.sh"
-require promtool:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 nft:nftables python3:python3
+require redis-server:redis-server promtool:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 nft:nftables python3:python3
 setup "$@"
 isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
@@ -37,7 +37,8 @@ agent() {
 }
 echo '{"dns_config": {"prefer_reachable": true}}' >"$tmp/reachable.json"
 for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3 -config-file "$tmp/reachable.json"; done
-agent 4
+echo '{}' >"$tmp/cache.json"
+agent 4 -config-file "$tmp/cache.json"
 answers muster 1 2 3 4
 await 60 'all servers vote' leader_exports 'autopilot_failure_tolerance 1'
 
@@ -86,6 +87,18 @@ answers web 3
 save late
 kill -CONT "$web"
 answers web 3 4
+
+# Redis gets a password that its check does not know.
+spawn redis redis-server --bind "$net.4" --protected-mode no --dir "$tmp" --save ''
+echo '{"service": {"name": "cache", "port": 6379, "check": {"redis": {}}}}' >"$tmp/cache.json"
+put 4 reload
+answers cache 4
+redis-cli -h "$net.4" config set requirepass secret >/dev/null
+await 60 'the check is turned away' exports 4 'checks_turned_away 1'
+save turned-away
+echo '{}' >"$tmp/cache.json"
+put 4 reload
+answers cache
 
 # Without a free descriptor, the client cannot probe. It serves the scrape because that connection is already open.
 python3 -B contrib/test/outages/without_files.py "${pid[4]}" "$net.4" >"$tmp/unprobed"
@@ -162,6 +175,7 @@ fires 'one of two stays dead' 'one-dead:2100' MusterServiceImpaired/web
 fires 'one of two is in a crash loop' "$(repeat 30 'one-dead:45 healthy:30')" MusterServiceImpaired/web
 fires 'an instance stays slow' 'late:300' MusterServiceLate/web
 fires 'an instance is flaky' "$(repeat 7 'late:30 one-dead:15 healthy:15')" MusterServiceLate/web
+fires 'a database refuses its check' 'turned-away:360' MusterChecksTurnedAway
 fires 'an agent cannot probe' 'unprobed:360' MusterChecksUnprobed
 fires 'a host never returns' 'drained:15 client-off:2400' MusterDown MusterAgentFailed
 fires 'the quorum is lost' 'no-quorum:600' MusterNoLeader MusterDown MusterAgentFailed

@@ -194,7 +194,8 @@ func (f unsupportedChecks) mark(at string, c *catalog.CheckDefinition) {
 	c.PreferHTTP()
 	if c.TCP != "" {
 		if _, _, err := net.SplitHostPort(c.TCP); err != nil {
-			c.Foreign = &catalog.ForeignCheck{Type: "tcp", Why: "tcp names no port: " + c.TCP}
+			why := cmp.Or(c.WhyOnlyInFiles(), "tcp names no port: "+c.TCP)
+			c.Foreign = &catalog.ForeignCheck{Type: "tcp", Why: why}
 		}
 	}
 }

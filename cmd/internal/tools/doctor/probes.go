@@ -8,25 +8,26 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+"muster/catalog/stats"
 )
 
-// checkProbes reports the checks that the agent cannot probe, and the fast checks that are slow or flaky, or that overtax
-// their targets. It reports nothing if there are none.
+// checkProbes reports the checks that learn nothing of their instance, and the fast checks that are slow or flaky, or that
+// overtax their targets. It reports nothing if there are none.
 func checkProbes(ctx context.Context, c *agentInfo) []Finding {
 	checks, err := c.Agent.AgentStandings(ctx, "")
 	if err != nil {
 		return skip("the agent does not list the state of its checks: %v", err)
 	}
-	return slices.Concat(evaluateUnprobed(checks), evaluateLateness(checks), evaluateStrain(checks))
+
+	return slices.Concat(evaluateUnprobed(checks), evaluateTurnedAway(checks), evaluateStray(c.stats().Text(stats.StrayChecks)),
+		evaluateLateness(checks), evaluateStrain(checks))
 }
 
-// evaluateUnprobed gives the time and the error of the check that has been unprobed for longest. The others usually share
-// its cause.
-func evaluateUnprobed(checks []api.CheckStanding) []Finding {
-	var ids []string
-	var oldest *api.Unprobed
+// unprobedOf returns the checks that databases turn away, or else the other unprobed ones. It also returns the time and
+// the error of the oldest, because the others usually share its cause.
+func unprobedOf(checks []api.CheckStanding, turnedAway bool) (ids []string, oldest *api.Unprobed) {
 	for _, k := range checks {
-		if k.Unprobed == nil {
+		if k.Unprobed == nil || k.Unprobed.TurnedAway != turnedAway {
 			continue
 		}
 
@@ -35,6 +36,32 @@ func evaluateUnprobed(checks []api.CheckStanding) []Finding {
 			oldest = k.Unprobed
 		}
 	}
+	return ids, oldest
+}
+
+func evaluateTurnedAway(checks []api.CheckStanding) []Finding {
+	ids, oldest := unprobedOf(checks, true)
+	if oldest == nil {
+		return nil
+	}
+
+	why, _, _ := strings.Cut(oldest.Why, "\n")
+	return warn("free some connections, or correct the account or its password_file. `muster checks` has each message",
+		"a database turns away %s since %s, so the agent knows only that it runs: %s",
+		shortList(ids), oldest.Since.UTC().Format(time.RFC3339), why)
+}
+
+func evaluateStray(instances string) []Finding {
+	if instances == "" {
+		return nil
+	}
+
+	return warn("in the service's file, write {self} for the check's address and port, or {self:PORT} for another port",
+		"checks probe another instance of their service, so their own stays in DNS when it dies: %s", instances)
+}
+
+func evaluateUnprobed(checks []api.CheckStanding) []Finding {
+	ids, oldest := unprobedOf(checks, false)
 	if oldest == nil {
 		return nil
 	}
@@ -47,7 +74,8 @@ func evaluateUnprobed(checks []api.CheckStanding) []Finding {
 func evaluateLateness(checks []api.CheckStanding) []Finding {
 	var late []string
 	for _, k := range checks {
-		if k.Late {
+		isTurnedAway := k.Unprobed != nil && k.Unprobed.TurnedAway // that has its own finding
+		if k.Late && !isTurnedAway {
 			late = append(late, k.CheckID+" is "+catalog.LateCause(k.LateCause).Word())
 		}
 	}

@@ -46,3 +46,20 @@ func TestUnprobedChecks(t *testing.T) {
 		v.check(t)
 	}
 }
+
+func TestChecksThatLearnNothingOfTheirInstance(t *testing.T) {
+	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	full := []api.CheckStanding{{CheckID: "db", Late: true, Unprobed: &api.Unprobed{Since: noon, Why: "full", TurnedAway: true}}}
+
+	for _, v := range []findingsCase{
+		{"a full database", evaluateTurnedAway(full),
+			"warn a database turns away db since 2026-03-01T12:00:00Z, so the agent knows only that it runs: full"},
+		{"it gets no advice on the agent's limits", evaluateUnprobed(full), ""},
+		{"nor on slowness", evaluateLateness(full), ""},
+		{"no stray check", evaluateStray(""), ""},
+		{"a copied file", evaluateStray("db probes 10.0.0.2:6379"),
+			"warn checks probe another instance of their service, so their own stays in DNS when it dies: db probes 10.0.0.2:6379"},
+	} {
+		v.check(t)
+	}
+}

@@ -25,6 +25,7 @@ type Explainer struct {
 	Version       string
 	Node          *cluster.Node
 	DNS           *server.Server
+	Store         *local.Store
 	Syncer        *local.Syncer
 	Observer      *remote.Observer
 	Probes        *probes.Runner
@@ -99,6 +100,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 		out.Considered[i] = x.considered(c)
 	}
 	x.explainTagRules(s, &out)
+	x.explainStrayChecks(&out)
 	return out
 }
 

@@ -134,6 +134,7 @@ func (rp *Reporter) addRegistrations(out stats.Values) {
 	if err := rp.Store.Unsaved(); err != nil {
 		out.SetText(stats.Unsaved, err.Error())
 	}
+	rp.addStrayChecks(out)
 	addLoopbackOnly(out, rp.Probes, rp.Node.State.Snapshot(), rp.Node.Config().NodeName)
 }
 

@@ -1,0 +1,90 @@
+package database
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"net"
+
+	"github.com/go-sql-driver/mysql"
+
+	"muster/catalog"
+)
+
+const (
+	// A Galera node that cannot serve refuses DO. It still answers a ping, SHOW and a SELECT without a table.
+	mysqlHealthStatement = "DO 1"
+
+	// mysqlRoleStatement affects one row on a primary, and none on a replica. It returns no rows on purpose: for those,
+	// the driver allocates as many columns as the server claims, and one reply could end the agent.
+	mysqlRoleStatement = "SELECT 1 FROM DUAL WHERE CONCAT(@@global.read_only) IN ('0', 'OFF') INTO @muster"
+)
+
+// AskMySQL is the [Ask] function of MySQL and MariaDB.
+func AskMySQL(ctx context.Context, conn net.Conn, l Login) (role string, err error) {
+	cfg := mysql.NewConfig() // it allows neither local files nor cleartext passwords
+	cfg.User = l.User
+	cfg.Passwd = l.Password
+	cfg.TLS = l.TLS
+	cfg.DialFunc = dialOnce(limited(conn))
+	cfg.Logger = &mysql.NopLogger{}
+
+	connector, err := mysql.NewConnector(cfg)
+	if err != nil {
+		return "", err
+	}
+	session, err := connector.Connect(ctx)
+	if err != nil && ctx.Err() == nil {
+		return "", mysqlError(err, BrokenHandshake)
+	}
+	if err != nil {
+		return "", mysqlError(err, Silent)
+	}
+	defer session.Close()
+
+	role, err = mysqlRole(ctx, session.(driver.ExecerContext))
+	if err != nil {
+		return "", mysqlError(err, Silent)
+	}
+	return role, nil
+}
+
+func mysqlRole(ctx context.Context, session driver.ExecerContext) (string, error) {
+	if _, err := session.ExecContext(ctx, mysqlHealthStatement, nil); err != nil {
+		return "", err
+	}
+
+	result, err := session.ExecContext(ctx, mysqlRoleStatement, nil)
+	if err != nil {
+		return "", err
+	}
+	writable, err := result.RowsAffected()
+	if err != nil {
+		return "", err
+	}
+
+	if writable == 1 {
+		return catalog.RolePrimary, nil
+	}
+	return catalog.RoleReplica, nil
+}
+
+// mysqlError classifies an error. otherwise is the class of one that is not the server's reply.
+func mysqlError(err error, otherwise Failure) error {
+	reply, ok := errors.AsType[*mysql.MySQLError](err)
+	if !ok {
+		return &Error{otherwise, err}
+	}
+
+	switch reply.Number {
+	case 1040, 1135, 1203, 1226: // too many connections or threads
+		return &Error{TurnedAway, reply}
+	case 1045, 1698, 1129, 1130, 3159: // a wrong password, host or transport
+		return &Error{TurnedAway, reply}
+	case 1820, 1862, 3118, 3955, 4150, 4151: // an expired or locked account
+		return &Error{TurnedAway, reply}
+	case 1043:
+		return &Error{BrokenHandshake, reply}
+	}
+	return &Error{Unfit, reply}
+}
