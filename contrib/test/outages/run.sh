@@ -90,7 +90,7 @@ answers web 3 4
 
 # Redis gets a password that its check does not know.
 spawn redis redis-server --bind "$net.4" --protected-mode no --dir "$tmp" --save ''
-echo '{"service": {"name": "cache", "port": 6379, "check": {"redis": {}}}}' >"$tmp/cache.json"
+echo '{"service": {"name": "cache", "port": 6379, "check": {"redis": {}, "interval": "1s"}}}' >"$tmp/cache.json"
 put 4 reload
 answers cache 4
 redis-cli -h "$net.4" config set requirepass secret >/dev/null
