@@ -101,7 +101,7 @@ func TestExec(t *testing.T) {
 	}
 }
 
-// exec does not wait for a node that has failed.
+// exec does not wait for a dead node that is marked as left.
 func TestExecNodeDies(t *testing.T) {
 	t.Parallel()
 	server, client := execCluster(t)
@@ -132,6 +132,12 @@ func TestExecNodeDies(t *testing.T) {
 		return code == 200 && strings.Contains(keys, "/n2/ack"), keys
 	})
 	client.stop(syscall.SIGKILL)
+	eventually(t, "the node to fail", func() (bool, string) {
+		stdout, _, code := consoletest.Run(t, program, "", nil, "members", "-http-addr", server.http, "-status", "failed")
+		return code == 0, stdout
+	})
+	consoletest.MustRun(t, program, "force-leave -http-addr "+server.http+" n2")
+
 	e := testwait.Receive(t, "exec to give up on the dead node", ended)
 	if e.code != 1 || !strings.Contains(e.stdout, "0 / 1 node(s)") || !strings.Contains(e.stderr, "before the command had ended: n2") {
 		t.Errorf("exit code %d\n%s%s", e.code, e.stdout, e.stderr)

@@ -206,9 +206,28 @@ type execReport struct {
 
 // execNode is the state of a node that has acknowledged the job.
 type execNode struct {
-	partial string // incomplete last line of output
-	done    bool
-	gone    bool // not an alive member at the last check
+	partial     string // incomplete last line of output
+	done        bool
+	gone        bool      // no reply is expected any more
+	failedSince time.Time // zero unless it was a failed member at the last check
+}
+
+// failedGrace is how long exec waits for a failed node. Gossip cannot tell a dead node from one that is cut off, and
+// that keeps its command running for this long. If exec gave up sooner, the end of its session would kill the command.
+const failedGrace = 30 * time.Second
+
+// observe takes the node's status in the member list.
+func (n *execNode) observe(status api.MemberStatus, now time.Time) {
+	if status != api.MemberFailed {
+		n.failedSince = time.Time{}
+		n.gone = status != api.MemberAlive
+		return
+	}
+
+	if n.failedSince.IsZero() {
+		n.failedSince = now
+	}
+	n.gone = now.Sub(n.failedSince) >= failedGrace
 }
 
 // execSlack is the wait beyond the command's timeout, in which nodes kill the command and report that.
@@ -269,14 +288,19 @@ func (r *execReport) checkMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	alive := map[string]bool{}
+
+	statuses := map[string]api.MemberStatus{}
 	for _, m := range members {
-		alive[m.Name] = api.MemberStatus(m.Status) == api.MemberAlive
+		statuses[m.Name] = api.MemberStatus(m.Status)
 	}
+
 	r.membersChecked = time.Now()
 	for name, n := range r.nodes {
-		is, listed := alive[name]
-		n.gone = !is && (listed || !r.agent.ResultsHidden()) // ACLs may hide nodes from the caller
+		if status, listed := statuses[name]; listed {
+			n.observe(status, r.membersChecked)
+		} else {
+			n.gone = !r.agent.ResultsHidden() // ACLs may hide nodes from the caller
+		}
 	}
 	return nil
 }

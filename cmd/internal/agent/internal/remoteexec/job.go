@@ -2,6 +2,7 @@ package remoteexec
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,11 +92,12 @@ func (j *job) script() (argv []string, cleanup func(), err error) {
 	return []string{"/bin/sh", f.Name()}, cleanup, nil
 }
 
+const killGrace = 5 * time.Second
+
+// Exit codes that the agent reports in place of 0.
 const (
-	killGrace     = 5 * time.Second
-	flushInterval = 250 * time.Millisecond
-	chunkSize     = 32 << 10
-	maxOutput     = 256 << 10 // per node; all output goes through the raft log
+	exitNotStarted = 127 // as in a shell
+	exitOutputLost = 255 // as ssh does for a broken connection
 )
 
 // run runs a program until it exits, times out, or the session ends, and reports the result to the caller. If the
@@ -104,100 +106,66 @@ func (e *execution) run(ctx context.Context, argv []string, timeout time.Duratio
 	running, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("killed after %v", timeout)) })
 	defer timer.Stop()
+
 	var helpers sync.WaitGroup
-	out := &output{put: func(name string, text []byte) error { return e.put(ctx, name, text) }}
-	helpers.Go(func() { e.watchSession(running, cancel) })
+	out := &output{put: e.put}
+	helpers.Go(func() { cancel(e.watchSession(running)) })
 	helpers.Go(func() { out.flushPeriodically(running) })
 	end, err := child.Run(running, child.Command{Args: argv, Stdout: out, Stderr: out, Grace: killGrace, LeaveRunning: true})
 	cancel(nil)
 	helpers.Wait()
+
 	code = end.Code()
 	if errors.Is(err, errGone) {
 		return code, err // the caller is gone
 	}
 	if err != nil {
-		if code == 0 {
-			code = 127 // the program did not start
-		}
-		_, _ = fmt.Fprintf(out, "%v\n", err)
+		code = cmp.Or(code, exitNotStarted)
+		out.note(err.Error())
 	}
-	out.flush()
-	return code, errors.Join(err, out.err, e.put(ctx, "exit", []byte(strconv.Itoa(code))))
+
+	return code, errors.Join(err, e.report(ctx, out, code))
 }
 
-// watchSession cancels the run when the session ends or cannot be checked for retryTimeout.
-func (e *execution) watchSession(ctx context.Context, cancel context.CancelCauseFunc) {
-	last, backoff := time.Now(), wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
-	for index := uint64(0); ctx.Err() == nil; {
-		_, at, err := e.readJob(ctx, index)
-		if errors.Is(err, errGone) || err != nil && time.Since(last) > retryTimeout {
-			cancel(errGone)
-			return
-		}
-		if err == nil {
-			last = time.Now()
-			backoff.Reset()
-		}
-		if err != nil || at == index {
-			_ = wait.Sleep(ctx, backoff.Next())
-		}
-		index = at
+// report sends the rest of the output, and then the exit code. The caller never gets a 0 after a part of the output.
+func (e *execution) report(ctx context.Context, out *output, code int) error {
+	err := out.flush(ctx)
+	if errors.Is(err, errGone) {
+		return err
 	}
+
+	if err != nil {
+		out.dropUnsent()
+		out.note(fmt.Sprintf("\n(the command ended with %d, but the rest of its output could not be delivered: %v)", code, err))
+		err = errors.Join(err, out.flush(ctx))
+		code = cmp.Or(code, exitOutputLost)
+	}
+
+	return errors.Join(err, e.put(ctx, "exit", []byte(strconv.Itoa(code))))
 }
 
-// output writes a program's output to keys in chunks.
-type output struct {
-	put func(name string, text []byte) error
+// watchSession returns why the command must stop: its session has ended, or could not be checked for retryTimeout.
+func (e *execution) watchSession(ctx context.Context) error {
+	var index uint64
+	for ctx.Err() == nil {
+		before := index
 
-	mu    sync.Mutex
-	buf   []byte
-	total int
-	next  int
-	err   error // the write error that ended the output
-}
+		// A failure resets the index. So the next attempt does not block, and ends the outage as soon as it succeeds.
+		err := retry(ctx, isGone, func() (err error) {
+			_, index, err = e.readJob(ctx, index)
+			return err
+		})
+		if isGone(err) {
+			return err
+		}
+		if err != nil {
+			return fmt.Errorf("killed, because this node could not read the request for %v: %w", retryTimeout, err)
+		}
 
-// Write implements io.Writer. It never fails, and drops output beyond maxOutput.
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	free := max(0, maxOutput-o.total)
-	if o.total += len(p); free > 0 {
-		o.buf = append(o.buf, p[:min(free, len(p))]...)
-		if len(p) > free {
-			o.buf = append(o.buf, fmt.Sprintf("\n(more than %d bytes, the rest is left out)\n", maxOutput)...)
+		if index == before {
+			_ = wait.Sleep(ctx, minRetryDelay) // the loop checks ctx
 		}
 	}
-	for len(o.buf) >= chunkSize && o.err == nil {
-		o.send(chunkSize)
-	}
-	return len(p), nil
-}
 
-// send writes the first n bytes.
-func (o *output) send(n int) {
-	if o.err = o.put(fmt.Sprintf("out/%05d", o.next), o.buf[:n]); o.err == nil {
-		o.buf, o.next = bytes.Clone(o.buf[n:]), o.next+1
-	}
-}
-
-func (o *output) flush() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.buf) > 0 && o.err == nil {
-		o.send(len(o.buf))
-	}
-}
-
-// flushPeriodically flushes until ctx ends.
-func (o *output) flushPeriodically(ctx context.Context) {
-	tick := time.NewTicker(flushInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			o.flush()
-		}
-	}
+	return ctx.Err()
 }

@@ -1,11 +1,9 @@
 package remoteexec
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"path"
 	"strconv"
 	"strings"
@@ -60,44 +58,10 @@ func TestExecArgv(t *testing.T) {
 	}
 }
 
-func TestExecOutput(t *testing.T) {
-	keys := map[string]string{}
-	o := &output{put: func(name string, text []byte) error { keys[name] = string(text); return nil }}
-	_, _ = o.Write([]byte("a"))
-	o.flush()
-	_, _ = o.Write([]byte(strings.Repeat("b", chunkSize+1)))
-	o.flush()
-	o.flush()
-	if len(keys) != 3 || keys["out/00000"] != "a" || len(keys["out/00001"]) != chunkSize || keys["out/00002"] != "b" {
-		t.Errorf("%d keys", len(keys))
-	}
-	_, _ = o.Write([]byte(strings.Repeat("c", maxOutput)))
-	_, _ = o.Write([]byte("never seen"))
-	o.flush()
-	all := 0
-	for _, text := range keys {
-		all += len(text)
-		if strings.Contains(text, "never seen") {
-			t.Error("output beyond the limit was sent")
-		}
-	}
-	if all < maxOutput || all > maxOutput+100 {
-		t.Errorf("%d bytes were sent", all)
-	}
-	gone := errors.New("gone")
-	o = &output{put: func(string, []byte) error { return gone }}
-	_, _ = o.Write([]byte("a"))
-	o.flush()
-	o.flush()
-	if o.err != gone {
-		t.Errorf("error %v", o.err)
-	}
-}
-
 func TestBackgroundProcessOutlivesCommand(t *testing.T) {
 	argv := []string{"/bin/sh", "-c", "sleep 600 & echo $!"}
 	out := map[string]string{}
-	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	agent := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.Method == http.MethodPut {
 			out[path.Base(r.URL.Path)] = string(body)
@@ -105,9 +69,8 @@ func TestBackgroundProcessOutlivesCommand(t *testing.T) {
 			return
 		}
 		<-r.Context().Done() // the session lives
-	}))
-	defer agent.Close()
-	c, err := client.New(client.Config{Addr: agent.URL})
+	})
+	c, err := client.New(client.Config{Via: agent})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -140,31 +140,67 @@ type execution struct {
 
 func (e *execution) key(name string) string { return path.Join(e.base, e.node, name) }
 
-// put writes a key that is deleted with the session.
+// put writes a key that is deleted with the session. It bears an outage of the servers.
 func (e *execution) put(ctx context.Context, name string, value []byte) error {
+	return retry(ctx, isGone, func() error { return e.tryPut(ctx, name, value) })
+}
+
+func (e *execution) tryPut(ctx context.Context, name string, value []byte) error {
 	ok, err := e.client.AcquireKey(ctx, e.key(name), value, 0, e.session)
 	if err == nil && !ok {
-		err = errGone
+		return errGone
 	}
+
+	// As in Consul, a session that has ended gives the same status as a failure of the servers.
+	if hasStatus(err, http.StatusInternalServerError) {
+		if _, _, readErr := e.readJob(ctx, 0); isGone(readErr) {
+			return errGone
+		}
+	}
+
 	return err
 }
 
 // fetch reads and acknowledges the job.
 func (e *execution) fetch(ctx context.Context) (*job, error) {
-	backoff := wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
-	for end := time.Now().Add(retryTimeout); ; {
-		job, err := e.tryFetch(ctx)
-		final := err == nil || errors.Is(err, errGone) || errors.Is(err, errAcknowledged) || isForbidden(err)
-		if final || ctx.Err() != nil || time.Now().After(end) {
-			return job, err
-		}
-		_ = wait.Sleep(ctx, backoff.Next())
+	var j *job
+	err := retry(ctx, preventsStart, func() (err error) {
+		j, err = e.tryFetch(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+
+	return j, retry(ctx, preventsStart, func() error { return e.tryPut(ctx, "ack", nil) })
 }
 
-func isForbidden(err error) bool {
+// retry repeats a call until it succeeds or its error is final. It gives up retryTimeout after the first failure. The
+// time before that does not count, because a blocking read waits for longer while all is well.
+func retry(ctx context.Context, isFinal func(error) bool, call func() error) error {
+	err := call()
+
+	end := time.Now().Add(retryTimeout)
+	backoff := wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
+	for err != nil && !isFinal(err) && time.Now().Before(end) {
+		if wait.Sleep(ctx, backoff.Next()) != nil {
+			break
+		}
+		err = call()
+	}
+
+	return err
+}
+
+func isGone(err error) bool { return errors.Is(err, errGone) }
+
+func preventsStart(err error) bool {
+	return isGone(err) || errors.Is(err, errAcknowledged) || hasStatus(err, http.StatusForbidden)
+}
+
+func hasStatus(err error, status int) bool {
 	refusal, is := errors.AsType[*client.Error](err)
-	return is && refusal.Status == http.StatusForbidden
+	return is && refusal.Status == status
 }
 
 func (e *execution) tryFetch(ctx context.Context) (*job, error) {
@@ -184,7 +220,7 @@ func (e *execution) tryFetch(ctx context.Context) (*job, error) {
 	if !client.IsNotFound(err) {
 		return nil, err
 	}
-	return &j, e.put(ctx, "ack", nil)
+	return &j, nil
 }
 
 // readJob returns the job's key once it is newer than index. The session holds that key until it ends, so the agent
