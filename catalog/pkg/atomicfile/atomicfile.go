@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -119,8 +120,12 @@ func Remove(path string) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// SyncDir makes renames in a directory durable.
+// SyncDir makes renames in a directory durable. It does nothing on Windows, which cannot sync a directory.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
