@@ -180,13 +180,13 @@ var foreignGroups = []foreignGroup{
 	{keys: autoEncryptKey, advice: "fetches no certificate here: run `muster enroll` on this host, or set verify_outgoing, cert_file and key_file"}, // see builder.autoEncrypt
 	{keys: `auto_config auto_encrypt.allow_tls`, advice: "hosts get their certificates and settings with `muster enroll`"},
 	{keys: `session_ttl_min`, advice: "the TTL of a session is 10s or more"},
+	{keys: `server_name tls.defaults.server_name tls.internal_rpc.server_name`, advice: "with verify_server_hostname, the name of servers is server.DATACENTER.DOMAIN"},
 
 	{refused: true, keys: `acl.enable_token_inheritance`, advice: "give each token the policies that it needs"},
 	{refused: true, keys: `advertise_reconnect_timeout`, advice: "set reconnect_timeout, the same on all agents"},
 	{refused: true, keys: `serf_lan_allowed_cidrs serf_wan_allowed_cidrs`, advice: "set encrypt, which keeps other machines out of gossip, or allow only these networks in a firewall"},
 	{refused: true, keys: `advertise_addrs tagged_addresses`, advice: oneAddress},
 	{refused: true, keys: `retry_join_ec2 retry_join_gce retry_join_azure`, advice: `write retry_join: ["provider=aws tag_key=... tag_value=..."], or the provider gce or azure`},
-	{refused: true, keys: `server_name tls.defaults.server_name tls.internal_rpc.server_name`, advice: "remove it: with verify_server_hostname, the name of servers is server.DATACENTER.DOMAIN"},
 	{refused: true, keys: `tls_cipher_suites tls.defaults.tls_cipher_suites tls.internal_rpc.tls_cipher_suites tls.https.tls_cipher_suites`,
 		advice: `cannot be chosen; tls_min_version "TLSv1_3" leaves only strong ones`},
 	{refused: true, keys: `enable_agent_tls_for_checks tls.enable_agent_tls_for_checks`, advice: "set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"},
