@@ -107,7 +107,9 @@ func (c *Client) Drain(ctx context.Context, serviceID, reason string) (wait time
 // Reload makes the agent reload its configuration. It returns a summary of the changes, which may be empty.
 // Each warning follows on a line of its own.
 func (c *Client) Reload(ctx context.Context) (string, error) {
-	return c.put(ctx, "/v1/agent/reload", "", nil, nil)
+	query := url.Values{"lines": {"true"}}
+	body, err := c.call(ctx, apiCall{method: http.MethodPut, path: "/v1/agent/reload", query: query, errorLines: true})
+	return strings.TrimSpace(string(body)), err
 }
 
 // Ready fails unless the agent has a catalog to answer from.

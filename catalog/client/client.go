@@ -51,6 +51,7 @@ const (
 	defaultTimeout = time.Minute
 	dialTimeout    = 5 * time.Second
 	errorBytes     = 4 << 10 // how much of an error response is read
+	errorListBytes = 1 << 20 // the same for a list of mistakes
 )
 
 // Client talks to the HTTP API of one agent. It is safe for concurrent use.
@@ -155,7 +156,8 @@ type apiCall struct {
 	method, path, name, key string
 	query                   url.Values
 	body                    []byte
-	okStatus                int // a status outside 200..299 that also counts as success; 0: none
+	okStatus                int  // a status outside 200..299 that also counts as success; 0: none
+	errorLines              bool // a 400 has a line for each mistake
 }
 
 // fullPath returns the unescaped path.
@@ -205,15 +207,27 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, errorBytes))
+
+	text, err := call.readError(resp)
 	if err != nil {
 		return nil, c.transportError(ctx, call, err)
 	}
-	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 	return nil, &Error{
-		Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(line),
-		Code: cmp.Or(api.ErrorCode(resp.Header.Get(api.ErrorHeader)), codeByText(resp.StatusCode, line)),
+		Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(text),
+		Code: cmp.Or(api.ErrorCode(resp.Header.Get(api.ErrorHeader)), codeByText(resp.StatusCode, text)),
 	}
+}
+
+// readError returns the message of a failure.
+func (c apiCall) readError(resp *http.Response) (string, error) {
+	if c.errorLines && resp.StatusCode == http.StatusBadRequest {
+		body, err := io.ReadAll(io.LimitReader(resp.Body, errorListBytes))
+		return string(body), err
+	}
+
+	body, err := io.ReadAll(io.LimitReader(resp.Body, errorBytes))
+	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
+	return line, err
 }
 
 // call performs a call within the client's timeout and returns the whole response body.
@@ -274,7 +288,7 @@ func (c *Client) In(datacenter string) *Client {
 type Error struct {
 	Method, Path string        // of the request
 	Status       int           // HTTP status code
-	Message      string        // first line of the body; may be empty
+	Message      string        // first line of the body, or a line for each mistake of a reload; may be empty
 	Code         api.ErrorCode // empty if the status tells the cause
 }
 

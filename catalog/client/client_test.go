@@ -221,7 +221,7 @@ func TestRequests(t *testing.T) {
 			return n == nil, err
 		}, true},
 		{"PUT /v1/kv/k?cas=0&flags=7", "v", "false\n", func() (any, error) { return c.SetKey(ctx, "k", []byte("v"), 7, Write{CAS: true}) }, false},
-		{"PUT /v1/agent/reload", "", "+1 service\n", func() (any, error) { return c.Reload(ctx) }, "+1 service"},
+		{"PUT /v1/agent/reload?lines=true", "", "+1 service\n", func() (any, error) { return c.Reload(ctx) }, "+1 service"},
 	} {
 		answer = tc.answer
 		got, err := tc.call()

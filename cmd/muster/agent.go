@@ -80,6 +80,8 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions, choi
 		dns.turnAway()
 		return fmt.Errorf("the configuration cannot be used:\n%w", attempt.Failed(err))
 	}
+	from.Running = true
+
 	colour := s.Colour(s.Stderr)
 	s.LogTo(logging.NewBuffer(s.Stderr)) // the fatal error also goes to the log
 	copies, warnings := logging.OpenCopies(cfg.LogCopies, cfg.LogJSON, s.Name)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
@@ -141,50 +140,8 @@ func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 			a.logs.Warn("configuration", "warning", w)
 		}
 	}
-	var changed []string
-	if diff != (local.Diff{}) {
-		changed = append(changed, diff.String())
-	}
-	if !reflect.DeepEqual(old.DNSConfig(), next.DNSConfig()) {
-		changed = append(changed, "DNS settings")
-	}
-	if !reflect.DeepEqual(old.Watches, next.Watches) {
-		changed = append(changed, "watches")
-	}
-	if old.DisableRemoteExec != next.DisableRemoteExec || !reflect.DeepEqual(old.RemoteExecAllow, next.RemoteExecAllow) {
-		changed = append(changed, "remote execution")
-	}
-	changed = append(changed, a.sources.Reload()...)
-	if old.Guard != next.Guard {
-		changed = append(changed, "guard")
-	}
-	if old.ACL.Tokens != next.ACL.Tokens {
-		changed = append(changed, "tokens of the agent")
-	}
-	if newCerts {
-		changed = append(changed, "certificates")
-	}
-	if !slices.Equal(old.HTTP.AllowedHosts, next.HTTP.AllowedHosts) {
-		changed = append(changed, "allowed hosts")
-	}
-	if old.RequestLimits != next.RequestLimits || old.MaxDataBytes != next.MaxDataBytes {
-		changed = append(changed, "limits")
-	}
-	if old.MaxLevel != next.MaxLevel {
-		changed = append(changed, "max_level")
-	}
-	if old.LogLevel != next.LogLevel {
-		changed = append(changed, "log level")
-	}
-	if !reflect.DeepEqual(old.NodeMeta, next.NodeMeta) {
-		changed = append(changed, "node meta")
-	}
-	if old.Locality != next.Locality {
-		changed = append(changed, "locality")
-	}
-	if len(changed) == 0 {
-		changed = append(changed, diff.String()) // "nothing changed"
-	}
+
+	changed := changesOf(old, next, applied{services: diff, sources: a.sources.Reload(), certificates: newCerts})
 	line := strings.Join(changed, ", ")
 	if len(next.PendingRestart) == 0 {
 		a.logs.Info("configuration reloaded", "changed", line)

@@ -107,3 +107,34 @@ func TestQueryLogIsReloaded(t *testing.T) {
 		}
 	})
 }
+
+func TestReloadNamesEveryChangedKey(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	for settings, want := range map[string]string{
+		`"drain_on_leave": true`:                                "drain_on_leave",
+		`"discard_check_output": true`:                          "discard_check_output",
+		`"session_node_grace": "1s", "cut_off_grace": "1m"`:     "session_node_grace, cut_off_grace",
+		`"withdraw_if_data_differs": false`:                     "withdraw_if_data_differs",
+		`"enrolment": {"renewal_grace": "1h"}`:                  "enrolment.renewal_grace",
+		`"strict_service_files": true, "node_meta": {"a": "b"}`: "node meta, strict_service_files",
+	} {
+		for _, text := range []string{"{" + settings + "}", "{}"} {
+			a.write("b.json", text)
+			if changed, err := a.Reload(); err != nil || changed != want {
+				t.Errorf("%s: reload says %q, %v; want %q", text, changed, err, want)
+			}
+		}
+	}
+}
+
+func TestReloadGivesEachMistakeALineOnRequest(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	a.write("b.json", `{"first": 1, "second": 2}`)
+
+	for path, breaks := range map[string]int{"/v1/agent/reload": 0, "/v1/agent/reload?lines": 1} {
+		status, reply := a.call("PUT", path, "")
+		if status != 400 || strings.Count(reply, "unknown key") != 2 || strings.Count(reply, "\n") != breaks {
+			t.Errorf("%s: %d %q, want both mistakes in %d lines", path, status, reply, breaks+1)
+		}
+	}
+}

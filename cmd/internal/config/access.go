@@ -119,5 +119,5 @@ func (a account) deniedFiles(path string) (denied []string, err error) {
 }
 
 func (a account) advice(path string) string {
-	return fmt.Sprintf("the agent's user %s cannot read it: chgrp %s %s && chmod g+rX %[3]s", a.name, a.group, shellWord(path))
+	return fmt.Sprintf("the agent's user %s cannot read it: chgrp %s %s && chmod g+rX %[3]s", a.name, a.group, ShellWord(path))
 }

@@ -30,3 +30,12 @@ func TestValidateAsRootFindsWhatTheAgentCannotRead(t *testing.T) {
 		t.Errorf("root is no longer root: %v", err)
 	}
 }
+
+func TestRunningAgentNamesItsUser(t *testing.T) {
+	denied := &Files{list: []configFile{{path: "web.json", err: os.ErrPermission}}}
+
+	got := builderOf(LoadOptions{Running: true}, denied).problems.Join("\n")
+	if strings.Contains(got, "sudo") || (os.Geteuid() != 0 && !strings.HasPrefix(got, "web.json: the agent's user ")) {
+		t.Errorf("the mistake is %q, want the agent's user and no sudo", got)
+	}
+}

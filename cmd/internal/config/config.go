@@ -271,6 +271,21 @@ func KeepFixed(running, next *Config) (waiting []string) {
 	return slices.Compact(waiting)
 }
 
+// ChangedKeys returns the keys whose values differ. It leaves out services, checks and watches.
+func ChangedKeys(old, next *Config) []string {
+	from := reflect.ValueOf(keysOf(old))
+	to := reflect.ValueOf(keysOf(next))
+
+	var changed []string
+	for _, k := range allKeys() {
+		if !reflect.DeepEqual(k.In(from).Interface(), k.In(to).Interface()) {
+			changed = append(changed, k.Name)
+		}
+	}
+
+	return changed
+}
+
 // Secret holds bytes that must not be shown. Printing, logging and JSON reveal only whether it is set. Convert it to
 // []byte to use it.
 type Secret []byte

@@ -42,6 +42,9 @@ type LoadOptions struct {
 	// DevByDefault says that the image has chosen Dev, for a container without a command.
 	DevByDefault bool
 
+	// Running is set by an agent that reads its files again. So the user of this process is the agent's.
+	Running bool
+
 	// Enrolling is set by init and enroll, which give the agent a gossip key and certificates afterwards.
 	Enrolling bool
 	// Servers are the addresses in an invitation.
@@ -200,6 +203,7 @@ func builderOf(o LoadOptions, files *Files) *builder {
 	keys := keysOf(&b.cfg)
 	b.extra = keys.Others
 	b.reader = newReader(keys, b.decoders())
+	b.byAgent = o.Running
 	b.read(files)
 	for _, text := range o.Texts {
 		b.files = append(b.files, hclFlag)
@@ -249,6 +253,8 @@ func (b *builder) build() {
 
 // sorted returns the problems in file order. Those without a position come last.
 func (b *builder) sorted() decode.Problems {
+	b.explainBareDefinitions()
+
 	order := map[string]int{"": len(b.files)}
 	for i, name := range b.files {
 		order[name] = i

@@ -57,6 +57,7 @@ type reader struct {
 	keys     fileKeys // the target of decoding
 	opts     decode.Options
 	warnings []string
+	byAgent  bool // see [LoadOptions.Running]
 }
 
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
@@ -79,7 +80,7 @@ func (r *reader) read(files *Files) {
 	for _, f := range files.list {
 		r.files = append(r.files, f.path)
 		if f.err != nil {
-			r.problems = append(r.problems, unreadable(f.path, f.err))
+			r.problems = append(r.problems, r.unreadable(f.path, f.err))
 			continue
 		}
 		r.decode(f.path, f.text)
@@ -104,9 +105,13 @@ func (r *reader) decode(name string, data []byte) {
 	r.sources = append(r.sources, s)
 }
 
-func unreadable(path string, err error) decode.Problem {
+func (r *reader) unreadable(path string, err error) decode.Problem {
 	if err == errEmptied {
 		return decode.Problem{File: path, Message: err.Error()}
+	}
+	if r.byAgent && errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		agent := accountOf(owner{uint32(os.Geteuid()), uint32(os.Getegid())})
+		return decode.Problem{File: path, Message: agent.advice(path)}
 	}
 
 	message := "cannot be read: " + withoutPath(err)
@@ -123,11 +128,11 @@ func permissionHint(path string) string {
 	if err != nil || os.Geteuid() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; run this command with sudo. Only if the agent itself runs with the group %s, do this as root: chgrp %[1]s %s && chmod g+r %s", group.Name, shellWord(path), shellWord(path))
+	return fmt.Sprintf("; run this command with sudo. Only if the agent itself runs with the group %s, do this as root: chgrp %[1]s %s && chmod g+r %s", group.Name, ShellWord(path), ShellWord(path))
 }
 
-// shellWord quotes a path for a shell if necessary.
-func shellWord(path string) string {
+// ShellWord quotes a path for a shell if necessary.
+func ShellWord(path string) string {
 	if !strings.ContainsFunc(path, func(r rune) bool {
 		return !(r == '/' || r == '.' || r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r))
 	}) {

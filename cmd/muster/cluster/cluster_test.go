@@ -76,10 +76,12 @@ func TestInfoTellsClientsFromFollowers(t *testing.T) {
 
 func TestReloadAndLeave(t *testing.T) {
 	for _, e := range []consoletest.Example{
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 +2 services, ~1 check"}, Requests: "PUT /v1/agent/reload",
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload?lines=true": "400 a.json: wrong\nb.json: wrong"},
+			Requests: "PUT /v1/agent/reload?lines=true", Stderr: "a.json: wrong\nb.json: wrong\n", Code: 1},
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload?lines=true": "200 +2 services, ~1 check"}, Requests: "PUT /v1/agent/reload?lines=true",
 			Stdout: "Configuration reloaded: +2 services, ~1 check\n"},
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "200 "}, Requests: "PUT /v1/agent/reload", Stdout: "Configuration reloaded\n"},
-		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload",
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload?lines=true": "200 "}, Requests: "PUT /v1/agent/reload?lines=true", Stdout: "Configuration reloaded\n"},
+		{Args: "reload", Responses: map[string]string{"PUT /v1/agent/reload?lines=true": "503 web.json:3:5: unknown key"}, Requests: "PUT /v1/agent/reload?lines=true",
 			Code: 1, Stderr: "web.json:3:5: unknown key"},
 		{Args: "leave", Responses: map[string]string{"GET /v1/agent/self": "403 denied", "PUT /v1/agent/leave": "200 "},
 			Requests: "GET /v1/agent/self\nPUT /v1/agent/leave", Stdout: "Graceful leave complete\n"},

@@ -134,11 +134,17 @@ func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 }
 
 // agentReload reloads the configuration and responds with a summary of the changes, and a line for each warning.
+// Mistakes get a line each only with ?lines, because the commands up to 0.6.0 show only the first line of an error.
 func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
 	changed, err := h.Agent.Reload(r.Context())
+	if err != nil && r.Has("lines") && catalog.CodeOf(err) == catalog.Invalid {
+		lines := convert.Each(strings.Split(err.Error(), "\n"), endpoint.OneLine)
+		return endpoint.Response{}, endpoint.Errorf(catalog.Invalid.HTTPStatus(), "%s", strings.Join(lines, "\n"))
+	}
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+
 	const warning = "\nWarning: "
 	return endpoint.Text(strings.Join(convert.Each(strings.Split(changed, warning), endpoint.OneLine), warning)), nil
 }
