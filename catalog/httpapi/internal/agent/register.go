@@ -131,7 +131,25 @@ func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Respons
 	if err := h.authorizeInstanceWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
-	return h.warnIfUnsaved(h.Registrations.Deregister(r.Author(), id))
+
+	fromFile := h.isFromFile(id)
+	err = h.Registrations.Deregister(r.Author(), id)
+	if err != nil || !fromFile {
+		return h.warnIfUnsaved(err)
+	}
+
+	warning := fmt.Sprintf("service %q is from a config file: the next reload or restart brings it back, unless you remove it there", id)
+	return endpoint.Response{Header: http.Header{api.WarningHeader: {warning}}}, nil
+}
+
+// isFromFile reports whether a config file of the agent defines an instance.
+func (h *handlers) isFromFile(id string) bool {
+	if h.Sources == nil {
+		return false
+	}
+
+	instance := h.Registrations.Instance(id)
+	return instance != nil && h.Sources.Of(instance) == "file"
 }
 
 func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response, error) {
