@@ -151,7 +151,7 @@ func previewTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endp
 		return endpoint.Result{}, err
 	}
 	var in acl.TemplateVariables
-	if len(r.Body) > 0 {
+	if r.HasJSON() {
 		if err := acl.DecodeBody(r.Body, &in); err != nil {
 			return endpoint.Result{}, err
 		}

@@ -85,7 +85,7 @@ func cloneToken(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, er
 		return acl.Change{}, err
 	}
 	var in acl.Token
-	if len(r.Body) > 0 {
+	if r.HasJSON() {
 		if err := acl.DecodeBody(r.Body, &in); err != nil {
 			return acl.Change{}, err
 		}
@@ -105,7 +105,7 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 		return res, err
 	}
 	var in struct{ BootstrapSecret string }
-	if len(r.Body) > 0 {
+	if r.HasJSON() {
 		if err := r.Decode(&in); err != nil {
 			return endpoint.Response{}, err
 		}

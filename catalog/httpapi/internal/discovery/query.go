@@ -97,7 +97,7 @@ func (h *handlers) updatePreparedQuery(r *endpoint.Request) (endpoint.Response, 
 
 // setPreparedQuery creates or replaces a query.
 func (h *handlers) setPreparedQuery(r *endpoint.Request, id string, update bool) error {
-	if len(r.Body) == 0 {
+	if !r.HasJSON() {
 		return catalog.Errorf(catalog.Invalid, "body: is missing; a query is an object with a Service")
 	}
 	var body preparedBody

@@ -69,7 +69,7 @@ type txnResponse struct {
 // txn applies all operations or none. A transaction without writes is a read and accepts the read parameters.
 func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	var body []txnBody
-	if len(r.Body) == 0 {
+	if !r.HasJSON() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "body: is missing; a transaction is a list of operations")
 	}
 	if err := r.DecodeUpTo(maxTxnBytes, &body, endpoint.RejectScopeKeys); err != nil {

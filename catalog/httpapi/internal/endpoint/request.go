@@ -173,6 +173,11 @@ var errBodyTooLarge = catalog.Errorf(catalog.TooLarge, "request body is too larg
 // A KeyCheck classifies a JSON key that the target type lacks. See [decode.Options].
 type KeyCheck = func(decode.ForeignKey) (refusal string, known bool)
 
+// HasJSON reports whether a JSON body is present. Clients such as Consul.NET send null for none.
+func (r *Request) HasJSON() bool {
+	return len(r.Body) > 0 && string(bytes.TrimSpace(r.Body)) != "null"
+}
+
 // Decode decodes the JSON body. Keys match regardless of case and underscores, and unknown keys are ignored. Durations
 // are strings or nanoseconds.
 func (r *Request) Decode(into any) error { return r.DecodeWith(into, nil) }
@@ -187,7 +192,13 @@ func (r *Request) DecodeUpTo(limit int, into any, check KeyCheck) error {
 	if len(r.Body) > limit {
 		return catalog.Errorf(catalog.TooLarge, "JSON body has %d bytes, the limit is %d", len(r.Body), limit)
 	}
-	problems := decode.Decode("body", r.Body, into, decode.Options{AllowUnknown: true, Known: check, Shapes: &r.d.shapes})
+
+	var body []byte
+	if r.HasJSON() {
+		body = r.Body
+	}
+
+	problems := decode.Decode("body", body, into, decode.Options{AllowUnknown: true, Known: check, Shapes: &r.d.shapes})
 	if len(problems) == 0 {
 		return nil
 	}

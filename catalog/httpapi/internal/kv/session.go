@@ -39,7 +39,7 @@ func (h *handlers) sessionRoutes() []endpoint.Route {
 // createSession creates a session. Its node defaults to that of the agent that was asked.
 func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error) {
 	var body sessionBody
-	if len(r.Body) > 0 {
+	if r.HasJSON() {
 		if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 			return endpoint.Response{}, err
 		}
