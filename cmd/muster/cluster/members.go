@@ -187,8 +187,7 @@ func (s *commandSet) leaveCommand() *cli.Command {
 		Description: "Asks for confirmation on a terminal.",
 		Flags:       console.AgentFlags(console.YesFlag()),
 		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
-			err := s.Confirm(c, "The agent at "+agent.Addr()+" leaves the cluster and stops. Its node and services leave all answers.\nTo undo it, start the agent again.")
-			if err != nil {
+			if err := s.confirmLeave(c, agent); err != nil {
 				return err
 			}
 

@@ -177,7 +177,7 @@ func YesFlag() cli.Flag { return SwitchFlag("yes", "do not ask for confirmation"
 // Confirm prints what is about to happen and asks the user whether to continue. It does not ask with -yes, or without a
 // terminal.
 func (con *Console) Confirm(c *cli.Context, what string) error {
-	if c.Bool("yes") || !isTerminal(con.Stdin) || !isTerminal(con.Stdout) {
+	if !con.Asks(c) {
 		return nil
 	}
 	fmt.Fprintf(con.Stdout, "%s\nGo on? [y/N] ", what)
@@ -190,6 +190,11 @@ func (con *Console) Confirm(c *cli.Context, what string) error {
 		return nil
 	}
 	return errDeclined
+}
+
+// Asks reports whether Confirm will ask its question.
+func (con *Console) Asks(c *cli.Context) bool {
+	return !c.Bool("yes") && isTerminal(con.Stdin) && isTerminal(con.Stdout)
 }
 
 // ConfirmLoss is Confirm for a loss that the command line does not name. So a script must pass -yes.

@@ -181,7 +181,7 @@ func TestRemoteAgentAddress(t *testing.T) {
 		}
 	}
 	for at, want := range map[string]int{"http://127.0.0.1:8500": 0, "http://[::1]:8500": 0, "unix:///run/muster.sock": 0, "http://192.0.2.7:8500": 1} {
-		if got, err := remoteAddrs(t.Context(), at); err != nil || len(got) != want {
+		if got, err := hostdns.RemoteAddrs(t.Context(), at); err != nil || len(got) != want {
 			t.Errorf("%s: %v, %v, want %d", at, got, err, want)
 		}
 	}

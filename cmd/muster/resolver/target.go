@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -85,7 +83,7 @@ func (s *commandSet) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	}
 	self, err := agent.Self(c.Context)
 	if gone, ok := errors.AsType[*client.UnreachableError](err); ok {
-		if remote, lookupErr := remoteAddrs(c.Context, agent.Addr()); lookupErr != nil || len(remote) > 0 {
+		if remote, lookupErr := hostdns.RemoteAddrs(c.Context, agent.Addr()); lookupErr != nil || len(remote) > 0 {
 			return nil, err // the defaults apply only to an agent on this machine
 		}
 		return &dnsSettings{DNSDomain: "consul", DNSAddrs: []string{"udp://127.0.0.1:8600"}, from: "by default, as no agent answers at " + gone.Addr, defaulted: true}, nil
@@ -102,37 +100,10 @@ func (s *commandSet) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("read the agent's DNS settings: %w", err)
 	}
-	if d.remote, err = remoteAddrs(c.Context, agent.Addr()); err != nil {
+	if d.remote, err = hostdns.RemoteAddrs(c.Context, agent.Addr()); err != nil {
 		return nil, fmt.Errorf("find the machine of the agent: %w", err)
 	}
 	return d, nil
-}
-
-// remoteAddrs returns the addresses of the host in an agent's URL. It returns none if that is this machine.
-func remoteAddrs(ctx context.Context, at string) ([]netip.Addr, error) {
-	u, err := url.Parse(at)
-	if err != nil || u.Scheme == "unix" {
-		return nil, err
-	}
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())
-	if err != nil {
-		return nil, err
-	}
-	own, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, err
-	}
-	for i, a := range found {
-		found[i] = a.Unmap()
-		here := func(n net.Addr) bool {
-			p, err := netip.ParsePrefix(n.String())
-			return err == nil && p.Addr().Unmap() == found[i].WithZone("")
-		}
-		if found[i].IsLoopback() || found[i].IsUnspecified() || slices.ContainsFunc(own, here) {
-			return nil, nil
-		}
-	}
-	return found, nil
 }
 
 // dnsServer returns the address at which this machine can query muster.

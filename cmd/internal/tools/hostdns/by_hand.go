@@ -42,6 +42,30 @@ func (h *Host) ByHand(listeners ListenersFunc) ([]string, error) {
 	return warnings, nil
 }
 
+// AsksOnlyAgent reports whether resolv.conf names no other server than this host's agent.
+func (h *Host) AsksOnlyAgent(listeners ListenersFunc) (bool, error) {
+	rc, err := h.resolvConf()
+	if err != nil || !rc.exists {
+		return false, err
+	}
+
+	servers := rc.asked()
+	agents, err := agentFinder{host: h, listeners: listeners}.agentsAmong(servers)
+	return len(agents) == len(servers), err
+}
+
+// asked returns the servers that programs ask. There is at least one.
+func (rc *resolvConf) asked() []netip.AddrPort {
+	servers := []netip.AddrPort{netip.AddrPortFrom(rc.first(), 53)}
+	for _, a := range rc.servers {
+		if a != rc.first() {
+			servers = append(servers, netip.AddrPortFrom(a, 53))
+		}
+	}
+
+	return servers
+}
+
 // agentFinder decides which DNS servers are this host's agent.
 type agentFinder struct {
 	host      *Host
@@ -55,13 +79,7 @@ func (f agentFinder) inResolvConf() ([]string, error) {
 		return nil, err
 	}
 
-	servers := []netip.AddrPort{netip.AddrPortFrom(rc.first(), 53)}
-	for _, a := range rc.servers {
-		if a != rc.first() {
-			servers = append(servers, netip.AddrPortFrom(a, 53))
-		}
-	}
-
+	servers := rc.asked()
 	agents, err := f.agentsAmong(servers)
 	if err != nil {
 		return nil, err

@@ -80,6 +80,11 @@ func TestByHand(t *testing.T) {
 				t.Fatal(err)
 			}
 
+			only, err := h.AsksOnlyAgent(func(...uint16) ([]Listener, error) { return c.listeners, nil })
+			if want := strings.Contains(c.want, "names only muster"); only != want || err != nil {
+				t.Errorf("the host asks only the agent: %v, %v; want %v", only, err, want)
+			}
+
 			switch {
 			case c.want == "" && len(got) > 0:
 				t.Errorf("got the warnings %q, want none", got)

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // Plan lists the changes that make a host's resolver forward to muster. It is printed as JSON.
@@ -118,7 +117,9 @@ func (p *Plan) resolved(h *Host, rc *resolvConf) error {
 	version := h.systemdVersion()
 	if version > 0 && version < systemdWithPorts && p.Server.Port() != 53 {
 		p.Refused = fmt.Sprintf("systemd %d asks servers only on port 53, and muster uses %d", version, p.Server.Port())
-		p.Steps = []string{`let muster answer on port 53: {"ports": {"dns": 53}}`}
+		p.Steps = []string{
+			settingsStep("let muster answer on port 53", `{"ports": {"dns": 53}}`), restartStep, "run this command again",
+		}
 		return nil
 	}
 	if rc.exists && rc.managedByResolved() && !slices.ContainsFunc(rc.servers, resolvedStub) {
@@ -260,83 +261,4 @@ func (p *Plan) networkManager(h *Host) error {
 		}
 	}
 	return p.addFile(h, nmDnsmasqPath, dnsmasqText(&p.Target)+p.dnsmasqTrust(h, h.glob(filepath.Dir(nmDnsmasqPath)+"/*")...))
-}
-
-// resolvConf plans for a host without a local resolver. It only lists manual steps: resolv.conf has no drop-in files
-// and no ports, and its owner often rewrites it.
-func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
-	p.Refused = "resolv.conf cannot select a server for one zone, has no ports, and belongs to another program: muster does not write to it"
-	server := p.Server.Addr()
-	byUnit := h.socketUnitHolds(server)
-	if unit := h.socketUnitAddrs(); !byUnit && p.Server.Port() != 53 && len(unit) > 0 && !unit[0].IsUnspecified() {
-		server, byUnit = unit[0], true
-	}
-	switch {
-	case byUnit:
-		p.note("%s gives muster port 53 of %s", socketUnit, server)
-		if !p.forwards() {
-			p.Steps = append(p.Steps, "let muster forward all other names: {"+p.recursors(rc)+"}")
-		}
-	case p.Server.Port() != 53 || !p.forwards():
-		p.Steps = append(p.Steps, "let muster answer on port 53, and forward all other names: "+p.portAndRecursors(rc))
-	}
-	for _, l := range p.Port53 {
-		own := l.Program == "muster" || l.PID == 0 && p.Server.Port() == 53 || byUnit && (l.PID == 0 || l.Program == systemd)
-		step := fmt.Sprintf("free port 53 of %s, which %s uses", server, &l)
-		if l.covers(server) && !own && !slices.Contains(p.Steps, step) {
-			p.Steps = append(p.Steps, step)
-		}
-	}
-	if rc.exists && rc.first() == server {
-		p.note("%s asks %s first already", resolvConfPath, server)
-		if len(h.fallbacksOf(rc).Servers) > 0 {
-			p.Steps = append(p.Steps, "remove the other nameserver lines, unless their servers also answer for muster's zones")
-		}
-		return
-	}
-	line := "nameserver " + server.String()
-	if tool, ok := h.resolvconfTool(); ok {
-		p.Steps = append(p.Steps, fmt.Sprintf("echo %q | %s -a lo.muster, at each start of the system: it writes %s", line, tool, resolvConfPath))
-		return
-	}
-	how := "make this the only nameserver line in " + resolvConfPath + ": " + line
-	if rc.managedByNetworkManager() {
-		how = fmt.Sprintf("set %s as ipv4.dns, with ipv4.ignore-auto-dns, in the connections of NetworkManager, which writes %s", server, resolvConfPath)
-	}
-	p.Steps = append(p.Steps, how)
-}
-
-// portAndRecursors returns the configuration that muster needs to replace a resolver.
-func (p *Plan) portAndRecursors(rc *resolvConf) string {
-	if p.RecursorFile != "" {
-		return `{"ports": {"dns": 53}}`
-	}
-	return `{"ports": {"dns": 53}, ` + p.recursors(rc) + "}"
-}
-
-// recursors returns that key of the configuration. If muster has none, it proposes the servers of resolv.conf.
-func (p *Plan) recursors(rc *resolvConf) string {
-	recursors := p.Recursors
-	if len(recursors) == 0 {
-		for _, a := range rc.servers {
-			if !a.IsLoopback() {
-				recursors = append(recursors, a.String())
-			}
-		}
-	}
-	if len(recursors) == 0 {
-		recursors = []string{"ADDRESS OF YOUR RESOLVER"}
-	}
-	return fmt.Sprintf(`"recursors": ["%s"]`, strings.Join(recursors, `", "`))
-}
-
-// resolvconfTool finds the resolvconf program of openresolv or Debian. It ignores resolvectl, which some hosts install
-// under that name.
-func (h *Host) resolvconfTool() (string, bool) {
-	for _, name := range []string{"/usr/sbin/resolvconf", "/sbin/resolvconf", "/usr/bin/resolvconf"} {
-		if _, real, err := h.read(name); err == nil && !strings.HasSuffix(real, "/resolvectl") {
-			return name, true
-		}
-	}
-	return "", false
 }
