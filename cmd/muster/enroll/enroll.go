@@ -252,12 +252,13 @@ func (s *commandSet) enrollWith(c *cli.Context, h *host, t enroll.Ticket) error 
 	case me.InvitedElsewhere(c.Context, t):
 		return h.errOtherCluster()
 	case server && t.Role != enrolment.Server:
-		return errors.New("this host is a server by its files, and the invitation is for a client")
+		return h.errIsServer()
 	case me.HasData && !server && t.Role == enrolment.Server:
-		return errors.New("this host is a client by its files, and the invitation is for a server")
+		return errIsClient
 	case done && sameCluster && c.Bool("if-needed"):
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed."+h.doubt())
 	case done && sameCluster && t.Node == "":
+		h.warnOfOtherRole(s.Stderr, t.Role)
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`."+h.doubt())
 	case done && len(me.CAs) > 0 && t.Node == "":
 		return h.errUnknownCA(t, me.Node)

@@ -159,12 +159,13 @@ func (h *host) managementToken() string {
 	return strings.TrimSpace(string(text))
 }
 
+// nextSteps is read by scripts. They find an invitation by its order, its line number, or the line above it.
 const nextSteps = `
 Run "sudo %[1]s enroll" on each other host, and paste its invitation.
-
+---- SERVERS ONLY: they vote, and hold all secrets ----
 For 2 more servers, within 1 hour:
 %[2]s
-
+---- CLIENTS: the hosts that run your services ----
 For any number of clients, within 1 day. They may register any service:
 %[3]s
 
