@@ -18,11 +18,22 @@ import (
 // Verify reads a whole archive and decodes its state. A nil error means that the state can be restored and matches the
 // Meta. If visit is not nil, it sees every row, even in an archive that fails later.
 func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
+	m, _, err := verifyWithLevel(r, visit)
+	return m, err
+}
+
+// verifyWithLevel is [Verify], and also returns the level of the state.
+func verifyWithLevel(r io.Reader, visit func(state.Row)) (Meta, int, error) {
 	m, st, err := Open(r)
 	if err != nil {
-		return Meta{}, err
+		return Meta{}, 0, err
 	}
-	return verifyState(m, st, visit)
+
+	level, err := verifyState(m, st, visit)
+	if err != nil {
+		return Meta{}, 0, err
+	}
+	return m, level, nil
 }
 
 // verifyForSaving is [Verify], but accepts the rows of a later release if the archive's checksums match. So backups
@@ -42,17 +53,17 @@ func verifyForSaving(r io.Reader, visit func(state.Row)) (Meta, error) {
 }
 
 // verifyState decodes an archive's state, and compares it with the Meta.
-func verifyState(m Meta, st io.Reader, visit func(state.Row)) (Meta, error) {
+func verifyState(m Meta, st io.Reader, visit func(state.Row)) (level int, err error) {
 	content, err := state.Inspect(st, visit)
 	switch {
 	case err != nil:
-		return Meta{}, fmt.Errorf("read snapshot: %w", err)
+		return 0, fmt.Errorf("read snapshot: %w", err)
 	case content.Index != m.Index:
-		return Meta{}, fmt.Errorf("read snapshot: %s says index %d, the state is at %d", metaName, m.Index, content.Index)
+		return 0, fmt.Errorf("read snapshot: %s says index %d, the state is at %d", metaName, m.Index, content.Index)
 	case content.Counts != m.Counts:
-		return Meta{}, fmt.Errorf("read snapshot: %s counts %+v, the state holds %+v", metaName, m.Counts, content.Counts)
+		return 0, fmt.Errorf("read snapshot: %s counts %+v, the state holds %+v", metaName, m.Counts, content.Counts)
 	}
-	return m, nil
+	return content.Level, nil
 }
 
 // Open returns an archive's Meta and a reader of its state. The reader returns io.EOF only after the checksums and the
@@ -180,6 +191,7 @@ func (a *stateReader) close() error {
 // Inspection summarizes a snapshot's content.
 type Inspection struct {
 	Meta  Meta
+	Level int    // of the state; see [catalog.Level]
 	Kinds []Rows // all rows by kind, largest first
 	Keys  []Rows // keys by their leading path elements, largest first
 }
@@ -200,7 +212,7 @@ type KeyGroups struct {
 // Inspect verifies an archive and summarizes its content.
 func Inspect(r io.Reader, groups KeyGroups) (Inspection, error) {
 	kinds, keys := sizes{}, sizes{}
-	m, err := Verify(r, func(row state.Row) {
+	m, level, err := verifyWithLevel(r, func(row state.Row) {
 		kinds.add(row.Kind.String(), row.Bytes)
 		if groups.Depth > 0 && row.Kind == state.RowKey && strings.HasPrefix(row.Key(), groups.Prefix) {
 			keys.add(firstElements(row.Key(), groups.Depth), row.Bytes)
@@ -209,7 +221,7 @@ func Inspect(r io.Reader, groups KeyGroups) (Inspection, error) {
 	if err != nil {
 		return Inspection{}, err
 	}
-	return Inspection{Meta: m, Kinds: kinds.list(), Keys: keys.list()}, nil
+	return Inspection{Meta: m, Level: level, Kinds: kinds.list(), Keys: keys.list()}, nil
 }
 
 // sizes counts rows by group name.

@@ -49,6 +49,7 @@ type inspectedMeta struct {
 	Datacenter string
 	Node       string
 	Build      string
+	Level      int // of the data; a release with a lower level cannot use the snapshot
 }
 
 // inspectedRows sums up one group of rows.
@@ -88,6 +89,7 @@ func (s *commandSet) inspect(c *cli.Context) error {
 		return fmt.Errorf("%s: %w", f.Name(), err)
 	}
 	found := inspection{Meta: metaOf(i.Meta, f.size)}
+	found.Meta.Level = i.Level
 	found.Stats, found.TotalSize = rowsOf(i.Kinds)
 	found.StatsKV, found.TotalSizeKV = rowsOf(i.Keys)
 	return s.Show(c, found, func(w io.Writer) { found.print(w, c.Bool("kvdetails")) })
@@ -116,6 +118,7 @@ func (i inspection) print(w io.Writer, details bool) {
 		{"ID", m.ID}, {"Size", console.FormatSize(m.Size)}, {"File", console.FormatSize(m.FileSize)}, {"Index", strconv.FormatUint(m.Index, 10)},
 		{"Term", strconv.FormatUint(m.Term, 10)}, {"Version", strconv.Itoa(m.Version)}, {"Created", m.Created.Format(time.RFC3339)},
 		{"Datacenter", terminal.Printable(m.Datacenter)}, {"Node", terminal.Printable(m.Node)}, {"Build", terminal.Printable(m.Build)},
+		{"Level", strconv.Itoa(m.Level)},
 	})
 	printRows(w, "Type", i.Stats, i.TotalSize)
 	if details {

@@ -158,6 +158,7 @@ Created 2026-11-23T09:30:00Z
 Datacenter dc1
 Node n1
 Build 1.2.3
+Level 0
 
 Type Count Size
 ---- ---- ----

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds the release before it, two
-# datacenters, and an upgrade that is taken back. UPGRADE_SCENARIOS names the scenarios to run instead.
+# datacenters, and upgrades that are taken back before and after the level has risen.
+# UPGRADE_SCENARIOS names the scenarios to run instead.
 # The last release may have the level of this tree. The one before it must have a lower level, so -full always tests a rise.
 # Scripts that get the same $BUILD_DIR share the programs of the releases.
 # Usage: contrib/test/upgrade/run.sh [-full]
@@ -19,6 +20,7 @@ setup ''
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
+. contrib/test/upgrade/way_back.sh
 
 lower_release=961153da
 from=("$last_release" ${UPGRADE_FULL:+"$lower_release"})
@@ -29,7 +31,7 @@ done
 isolate --net || true # without namespaces, the random network keeps runs apart
 
 for release in "${from[@]}"; do
-  for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters kept_level}}; do
+  for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters kept_level way_back}}; do
     step "$scenario, from $release"
     new_hosts "$(program_of_release "$release")"
     "$scenario"
