@@ -258,7 +258,7 @@ func (s *commandSet) top(c *cli.Context) error {
 		return err
 	}
 	if once {
-		return s.topOnce(c, agent)
+		return s.topOnce(c, agent, c.Duration("interval"))
 	}
 	if _, err := agent.Self(c.Context); err != nil { // fail before taking over the screen
 		return err
@@ -268,8 +268,8 @@ func (s *commandSet) top(c *cli.Context) error {
 	})
 }
 
-func (s *commandSet) topOnce(c *cli.Context, agent top.Agent) error {
-	model, err := top.Once(c.Context, agent, c.Duration("interval"))
+func (s *commandSet) topOnce(c *cli.Context, agent top.Agent, interval time.Duration) error {
+	model, err := top.Once(c.Context, agent, interval)
 	if err != nil {
 		return err
 	}

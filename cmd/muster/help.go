@@ -16,7 +16,7 @@ import (
 // helpGroups orders the commands in the top-level help, everyday ones first. The library's categories cannot do this,
 // because it sorts them by name.
 var helpGroups = []struct{ title, commands string }{
-	{"EVERY DAY", "why history members catalog checks top doctor services maint drain validate reload"},
+	{"EVERY DAY", "status why history members catalog checks top doctor services maint drain validate reload"},
 	{"SET UP", "agent init enroll invite host resolver consul containers-door completion"},
 	{"OPERATE THE CLUSTER", "operator snapshot join leave force-leave"},
 	{"SECURITY", "acl login logout tls keygen keyring"},

@@ -18,8 +18,8 @@ import (
 
 func TestHelpListsEveryCommandInOneGroup(t *testing.T) {
 	help, _, code := consoletest.Run(t, program, "", nil, "--help")
-	if _, first, _ := strings.Cut(help, "\nEVERY DAY:\n"); code != 0 || !strings.HasPrefix(first, "   why ") {
-		t.Errorf("exit code %d, and the everyday commands do not start with why:\n%s", code, help)
+	if _, first, _ := strings.Cut(help, "\nEVERY DAY:\n"); code != 0 || !strings.HasPrefix(first, "   status ") {
+		t.Errorf("exit code %d, and the everyday commands do not start with status:\n%s", code, help)
 	}
 	for _, c := range commands(&console.Console{}) {
 		want := 1

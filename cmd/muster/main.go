@@ -63,7 +63,7 @@ func commands(c *console.Console) []*cli.Command {
 	all := slices.Concat(
 		[]*cli.Command{
 			s.agentCommand(), s.completionCommand(), s.consulCommand(), s.containerProxyCommand(), s.debugCommand(), s.doctorCommand(),
-			s.manCommand(), s.monitorCommand(), s.queryCommand(), s.topCommand(), s.validateCommand(), s.versionCommand(),
+			s.manCommand(), s.monitorCommand(), s.queryCommand(), s.statusCommand(), s.topCommand(), s.validateCommand(), s.versionCommand(),
 			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
 			tls.Command(c), acl.LoginCommand(c), acl.LogoutCommand(c),
 		},

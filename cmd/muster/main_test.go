@@ -24,6 +24,13 @@ func TestCommandLines(t *testing.T) {
 	for _, e := range []consoletest.Example{
 		{Args: "membrs", Code: 2, Stderr: `there is no command "membrs" (did you mean "members"?)`},
 		{Args: "kv gte", Code: 2, Stderr: `there is no command "gte" (did you mean "get"?)`},
+		{Args: "health", Code: 2, Stderr: `"muster status"`},
+		{Args: "nodes", Code: 2, Stderr: `"muster members"`},
+		{Args: "backup", Code: 2, Stderr: `"muster snapshot save FILE"`},
+		{Args: "leader", Code: 2, Stderr: `"muster operator raft list-peers"`},
+		{Args: "logs", Code: 2, Stderr: `"muster monitor"`},
+		{Args: "undrain", Code: 2, Stderr: `"muster maint -disable"`},
+		{Args: "services list", Code: 2, Stderr: `"muster catalog services"`},
 		{Args: "xylophone", Code: 2, Stderr: "there is no command \"xylophone\"\nRun"},
 		{Args: "connect proxy", Code: 2, Stderr: `there is no command "connect". muster has no service mesh. Programs find each other by DNS`},
 		{Args: "config write x.hcl", Code: 2, Stderr: `check them with "muster validate"`},
@@ -80,7 +87,7 @@ func TestAgentNotRunning(t *testing.T) {
 	want := "Error: cannot reach an agent at http://" + addr + ": is it running? (set -http-addr or MUSTER_HTTP_ADDR)\n"
 	for _, args := range []string{
 		"members", "kv get a", "kv get -recurse a", "kv list", "kv put a b", "kv delete a", "kv export", "info", "reload", "leave",
-		"maint", "maint -enable", "catalog nodes", "catalog services", "catalog datacenters", "services register -name a", "services deregister -id a", "monitor", "top", "top -once -format json", "why a", "watch -type nodes", "watch -type nodes cat",
+		"maint", "maint -enable", "catalog nodes", "catalog services", "catalog datacenters", "services register -name a", "services deregister -id a", "monitor", "status", "top", "top -once -format json", "why a", "watch -type nodes", "watch -type nodes cat",
 		"join a", "force-leave a", "keyring -list", "keyring -format json -list", "operator raft list-peers", "operator raft remove-peer -id a", "operator raft transfer-leader",
 		"operator autopilot get-config", "operator autopilot set-config -min-quorum 1", "operator autopilot health", "operator autopilot state", "operator usage instances", "operator brake list", "operator brake lift web",
 	} {

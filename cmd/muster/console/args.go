@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -109,10 +110,27 @@ var consulAlternatives = map[string]string{
 	"snapshot decode":            "Use \"muster snapshot inspect\", or restore the snapshot into \"muster agent -dev\" and read it there",
 }
 
+// guessedCommands maps the names that people try to the commands that they mean. The nearest spelling would be bad
+// advice: for "leader", that is "leave".
+var guessedCommands = map[string]string{
+	"backup":        `"muster snapshot save FILE" backs up the cluster`,
+	"health":        `"muster status" shows the health of all services, "muster why NAME" that of one, and "muster doctor" that of the agent`,
+	"leader":        `"muster status" names the leader, and "muster operator raft list-peers" lists all servers`,
+	"log":           logsAdvice,
+	"logs":          logsAdvice,
+	"nodes":         `"muster members" lists the agents, and "muster catalog nodes" all nodes`,
+	"restore":       `"muster snapshot restore FILE" restores a backup`,
+	"services list": `"muster catalog services" lists the services`,
+	"undrain":       `"muster maint -disable" ends the drain of this node, and with -service ID that of an instance`,
+}
+
+const logsAdvice = `"muster monitor" follows the agent's log. With the package, "journalctl -u muster" has its past`
+
 // unknownCommand returns the usage error for an unknown command.
 func unknownCommand(c *cli.Context, name string, commands []*cli.Command) error {
 	_, group, _ := strings.Cut(c.Command.HelpName, " ")
-	if text := consulAlternatives[strings.TrimSpace(group+" "+name)]; text != "" {
+	typed := strings.TrimSpace(group + " " + name)
+	if text := cmp.Or(consulAlternatives[typed], guessedCommands[typed]); text != "" {
 		return Usagef(c, "there is no command %q. %s", name, text)
 	}
 	var names []string
