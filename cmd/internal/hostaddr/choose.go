@@ -102,7 +102,7 @@ func (q Question) keep(own Addr) Choice {
 
 	// A router's IPv6 often comes before the lease of DHCP.
 	if best := s.best(); s.isAlone() && own.IP().Is6() && best[0].Link == own.Link && s.compare(best[0], own) < 0 {
-		return q.take(best[0], "no other suits as well")
+		return q.take(best[0], "it is the best of this host's addresses")
 	}
 	return kept
 }
@@ -173,7 +173,7 @@ func (s survey) first() (Choice, error) {
 		best = wired
 	}
 	if len(best) == 1 {
-		return s.take(best[0], "no other suits as well").unproven(netip.Addr{}), nil
+		return s.take(best[0], "it is the best of this host's addresses").unproven(netip.Addr{}), nil
 	}
 
 	sources := defaultSources(s.Host)
