@@ -57,6 +57,7 @@ measure() {
   for name in "${watchers[@]}"; do wait "$name" 2>/dev/null; done
 }
 
+cpu >/dev/null # the first seconds of both programs cost more
 idle=$(cpu)
 for name in native recipe; do jq -n "$(cpu $name.json) - $idle" >$name-cpu; done
 
