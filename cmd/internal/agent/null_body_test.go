@@ -19,7 +19,7 @@ func TestNullIsNoJSONBodyButStaysAValue(t *testing.T) {
 		{"PUT", "/v1/session/create", " null\r\n", 200, `"ID"`},
 		{"PUT", "/v1/agent/service/register", "null", 400, ""},
 		{"PUT", "/v1/txn", "null", 400, "is missing"},
-		{"PUT", "/v1/operator/autopilot/configuration", "null", 200, ""},
+		{"PUT", "/v1/operator/autopilot/configuration", "null", 400, ""},
 		{"PUT", "/v1/kv/k", "null", 200, "true"},
 		{"GET", "/v1/kv/k?raw", "", 200, "null"},
 		{"PUT", "/v1/event/fire/e", "null", 200, `"bnVsbA=="`},

@@ -174,6 +174,7 @@ var errBodyTooLarge = catalog.Errorf(catalog.TooLarge, "request body is too larg
 type KeyCheck = func(decode.ForeignKey) (refusal string, known bool)
 
 // HasJSON reports whether a JSON body is present. Clients such as Consul.NET send null for none.
+// A route that replaces settings does not ask: there, null is what a failed jq has printed, and must not reset them.
 func (r *Request) HasJSON() bool {
 	return len(r.Body) > 0 && string(bytes.TrimSpace(r.Body)) != "null"
 }
@@ -192,13 +193,7 @@ func (r *Request) DecodeUpTo(limit int, into any, check KeyCheck) error {
 	if len(r.Body) > limit {
 		return catalog.Errorf(catalog.TooLarge, "JSON body has %d bytes, the limit is %d", len(r.Body), limit)
 	}
-
-	var body []byte
-	if r.HasJSON() {
-		body = r.Body
-	}
-
-	problems := decode.Decode("body", body, into, decode.Options{AllowUnknown: true, Known: check, Shapes: &r.d.shapes})
+	problems := decode.Decode("body", r.Body, into, decode.Options{AllowUnknown: true, Known: check, Shapes: &r.d.shapes})
 	if len(problems) == 0 {
 		return nil
 	}

@@ -40,9 +40,12 @@ func (h *handlers) enrolmentRoutes() []endpoint.Route {
 // withBody calls change with the request's body, and responds with the result.
 func withBody[B, T any](r *endpoint.Request, change func(context.Context, B) (T, error)) (endpoint.Response, error) {
 	var body B
-	if err := r.Decode(&body); err != nil {
-		return endpoint.Response{}, err
+	if r.HasJSON() {
+		if err := r.Decode(&body); err != nil {
+			return endpoint.Response{}, err
+		}
 	}
+
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
 	out, err := change(ctx, body)
