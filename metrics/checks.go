@@ -150,10 +150,11 @@ func (g *Guards) Engaged() { g.engaged.Inc() }
 // Observers describes this agent's external probes.
 type Observers struct {
 	targets, short, disagreements prometheus.Gauge
+	unobserved                    prometheus.Gauge
 	recorded                      prometheus.Counter
 }
 
-func newObservers(reg prometheus.Registerer) *Observers {
+func newObservers(reg prometheus.Registerer, datacenter string) *Observers {
 	gauge := func(name, help string) prometheus.Gauge {
 		g := prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 		reg.MustRegister(g)
@@ -166,8 +167,13 @@ func newObservers(reg prometheus.Registerer) *Observers {
 		recorded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "muster_observer_commands_total", Help: "Commands with which this agent recorded the status of checks that it observes.",
 		}),
+		unobserved: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name:        "muster_checks_unobserved",
+			Help:        "Checks of nodes without an agent that nobody in the datacenter probes. They keep their last status.",
+			ConstLabels: prometheus.Labels{"datacenter": datacenter},
+		}),
 	}
-	reg.MustRegister(o.recorded)
+	reg.MustRegister(o.recorded, o.unobserved)
 	return o
 }
 
@@ -176,6 +182,9 @@ func (o *Observers) SetTargets(targets, short int) {
 	o.targets.Set(float64(targets))
 	o.short.Set(float64(short))
 }
+
+// SetUnobserved records how many checks of nodes without an agent nobody probes.
+func (o *Observers) SetUnobserved(n int) { o.unobserved.Set(float64(n)) }
 
 // SetDisagreements records for how many targets this agent's result differs from the check's status.
 func (o *Observers) SetDisagreements(n int) { o.disagreements.Set(float64(n)) }

@@ -79,7 +79,7 @@ func New(build Build) *Registry {
 		RPC:       newRPC(reg),
 		Gossip:    newGossip(reg),
 		reg:       reg,
-		Observers: newObservers(reg),
+		Observers: newObservers(reg, build.Datacenter),
 		Sources:   newSources(reg),
 		Log:       newLog(reg),
 		Config:    newConfig(reg),

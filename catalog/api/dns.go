@@ -188,6 +188,8 @@ type ExplainedCheck struct {
 	Awaited bool `json:",omitempty"`
 	// Unprobed is as in [CheckStanding]. It is set only for checks of this agent.
 	Unprobed *Unprobed `json:",omitempty"`
+	// Unobserved is set if the check's node has no agent, and no other agent probes it.
+	Unobserved *UnobservedCheck `json:",omitempty"`
 	// Uncommitted is set for evidence that this agent's DNS uses, but that its catalog does not have. Output describes it.
 	Uncommitted bool            `json:",omitempty"`
 	Listener    string          `json:",omitempty"` // see [CheckStanding]; only for checks of this agent

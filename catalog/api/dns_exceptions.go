@@ -7,6 +7,16 @@ type DNSExceptions struct {
 	Failure   string `json:",omitempty"`
 	Instances []InstanceException
 	Tags      []TagException
+	// Unobserved are the checks whose status is old, because certainly nobody probes them.
+	Unobserved []UnobservedCheck `json:",omitempty"`
+}
+
+// UnobservedCheck is a check of a node without an agent that no agent probes.
+type UnobservedCheck struct {
+	Node, CheckID      string
+	Service, ServiceID string // empty for a node check
+	Why                string // for people
+	Certain            bool   // otherwise another program may write its status
 }
 
 // InstanceException is an instance that is out although it passes or warns, in although it fails, or late.

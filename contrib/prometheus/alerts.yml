@@ -396,6 +396,15 @@ groups:
           description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
 
+      - alert: MusterChecksUnobserved
+        expr: max by (job, cluster, datacenter) (muster_checks_unobserved) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.datacenter }}: No agent probes {{ $value }} of the checks of external services"
+          description: "They keep their status, so a dead instance stays in DNS. muster doctor names them. See external_probes.enabled."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunobserved"
+
       - alert: MusterBrake
         expr: max by (job, cluster, datacenter) (muster_guard_brakes{state="on"}) > 0
         labels: {severity: warning}

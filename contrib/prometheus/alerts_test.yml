@@ -455,6 +455,23 @@ tests:
               description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
 
+  - name: nobody probes two external checks in dc1, and one in dc2 only for four minutes
+    interval: 1m
+    input_series:
+      - {series: 'muster_checks_unobserved{job="muster", instance="a", datacenter="dc1"}', values: '0 2x9'}
+      - {series: 'muster_checks_unobserved{job="muster", instance="b", datacenter="dc1"}', values: '0 2x9'}
+      - {series: 'muster_checks_unobserved{job="muster", instance="c", datacenter="dc2"}', values: '0 1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 5m45s, alertname: MusterChecksUnobserved}
+      - eval_time: 6m
+        alertname: MusterChecksUnobserved
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, datacenter: dc1}
+            exp_annotations:
+              summary: "dc1: No agent probes 2 of the checks of external services"
+              description: "They keep their status, so a dead instance stays in DNS. muster doctor names them. See external_probes.enabled."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunobserved"
+
   - name: the copies of tokens fall behind
     interval: 1m
     input_series:

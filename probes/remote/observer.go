@@ -62,8 +62,9 @@ type Observer struct {
 	newOutput chan struct{}
 
 	mu         sync.Mutex
-	results    map[string]result    // by target ID
-	statusLogs map[string]statusLog // by target ID
+	results    map[string]result     // by target ID
+	statusLogs map[string]statusLog  // by target ID
+	coverage   map[checkKey]coverage // of nodes without an agent; replaced, and never modified
 
 	// The Run goroutine owns the fields below.
 	targets           map[string]target

@@ -28,17 +28,21 @@ func (o *Observer) assign(snap *state.Snapshot) []command.Command {
 	}()
 	all, changed := snap.Observed()
 	o.assignmentChanged = changed
-	checks := slices.DeleteFunc(all, func(c *catalog.Check) bool { return !probeable(c.Definition) })
+	checks := slices.DeleteFunc(slices.Clone(all), func(c *catalog.Check) bool { return !probeable(c.Definition) })
 	observers := snap.Observers()
-	targets, taken := map[string]target{}, make([]bool, len(checks))
+
+	targets := map[string]target{}
+	assigned := map[*catalog.Check]int{}
 	short := Assign(checks, observers, snap.HasAgent, func(check, observer int) {
 		if catalog.EqualFold(observers[observer].Name, o.cfg.Node) {
 			t := targetOf(checks[check])
-			t.first = !taken[check]
+			t.first = assigned[checks[check]] == 0
 			targets[t.id] = t
 		}
-		taken[check] = true
+		assigned[checks[check]]++
 	})
+	o.updateCoverage(snap, all, assigned)
+
 	o.cfg.Metrics.SetTargets(len(targets), short)
 	o.targets = targets
 	o.reconcile(snap)

@@ -86,6 +86,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		OwnDelay:   a.ownDelay,
 		Node:       a.node,
 		Forwarder:  a.forwarder,
+		Observer:   a.observer,
 		Renewer:    a.tags.Renewer,
 		Views:      a.remoteViews,
 		Store:      a.store,

@@ -134,6 +134,10 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 			fmt.Fprintf(w, "\n%s: %s, but its agent cannot probe it\n", who, describeCheck(&check))
 			fmt.Fprintf(w, "    %s\n", describeUnprobed(check.Unprobed))
 		}
+		if check.Unobserved != nil {
+			fmt.Fprintf(w, "\n%s: %s, but no agent probes it\n", who, describeCheck(&check))
+			fmt.Fprintf(w, "    %s\n", describeUnobserved(check.Unobserved))
+		}
 		if c.Late && check.Late && !isTurnedAway {
 			fmt.Fprintf(w, "\n%s: %s, but %s\n", who, describeCheck(&check), catalog.LateCause(check.LateCause).Word())
 			printLateness(w, &check)
@@ -166,6 +170,14 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		printObservers(w, &check, verbose)
 		printTransitions(w, check.Transitions, verbose)
 	}
+}
+
+func describeUnobserved(c *api.UnobservedCheck) string {
+	effect := "It keeps this status"
+	if !c.Certain {
+		effect += " unless another program writes it"
+	}
+	return effect + ", because " + terminal.Printable(c.Why)
 }
 
 // printLateness says why a check is slow or flaky, and what ends that.

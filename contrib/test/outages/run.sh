@@ -106,6 +106,14 @@ answers web 3 4
 save unprobed
 mv "$tmp/unprobed" "$tmp/scrapes/unprobed/n4"
 
+# No agent has external_probes.enabled.
+curl -sSf -X PUT -o /dev/null "http://$net.1:8500/v1/catalog/register" -d "{\"Node\": \"rds\", \"Address\": \"$net.9\",
+  \"Check\": {\"Name\": \"up\", \"Status\": \"passing\", \"Definition\": {\"TCP\": \"$net.9:5432\"}}}"
+await 30 'nobody probes the external check' exports 1 'checks_unobserved.datacenter="dc1". 1'
+save unobserved
+curl -sSf -X PUT -o /dev/null "http://$net.1:8500/v1/catalog/deregister" -d '{"Node": "rds"}'
+for i in 1 2 3 4; do await 30 'the external check is gone' exports "$i" 'checks_unobserved.datacenter="dc1". 0'; done
+
 # The server 3 cannot reach the client's gossip port, and the others still do by UDP. The rules need a namespace of their own.
 if [ -n "$isolated" ]; then
   nft -f - <<EOF
@@ -177,6 +185,7 @@ fires 'an instance stays slow' 'late:300' MusterServiceLate/web
 fires 'an instance is flaky' "$(repeat 7 'late:30 one-dead:15 healthy:15')" MusterServiceLate/web
 fires 'a database refuses its check' 'turned-away:360' MusterChecksTurnedAway
 fires 'an agent cannot probe' 'unprobed:360' MusterChecksUnprobed
+fires 'nobody probes an external service' 'unobserved:360' MusterChecksUnobserved
 fires 'a host never returns' 'drained:15 client-off:2400' MusterDown MusterAgentFailed
 fires 'the quorum is lost' 'no-quorum:600' MusterNoLeader MusterDown MusterAgentFailed
 fires 'the last server dies too' 'no-quorum:60 all-dead:900' MusterNoLeader MusterDown
@@ -195,6 +204,7 @@ fires 'a restart and its rollback' 'crashed:30 healthy:120 crashed:30 healthy:60
 fires 'a failover' 'no-primary:45 promoted:600 healthy:300'
 fires 'a slow minute' 'late:60 healthy:600'
 fires 'a minute without probes' 'unprobed:60 healthy:600'
+fires 'a reboot of the only probing agent' 'unobserved:180 healthy:600'
 fires 'maintenance of the primary' 'drained:2400'
 fires "a reboot of the primary's host" 'drained:15 client-off:120 no-primary:30 healthy:300' -MusterDown
 fires 'a reboot of a server' 'server-off:120 healthy:300' -MusterDown

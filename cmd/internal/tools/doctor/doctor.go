@@ -93,6 +93,7 @@ var allChecks = []check{
 	{name: "sources", needs: []precondition{needsAgent}, diagnose: checkSources},
 	{name: "checks", needs: []precondition{needsAgent}, diagnose: checkHealthChecks},
 	{name: "probes", needs: []precondition{needsAgent}, diagnose: checkProbes},
+	{name: "external", diagnose: checkUnobserved},
 	{name: "names", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkNames},
 	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer, needsServers}, diagnose: checkQuorum},
 	{name: "members", needs: []precondition{needsAgent, needsAddress}, diagnose: checkMembers},

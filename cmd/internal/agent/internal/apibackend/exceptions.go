@@ -7,6 +7,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/state"
 	"muster/catalog/tags"
+	"muster/probes/remote"
 )
 
 // Exceptions implements httpapi.Explainer.
@@ -26,7 +27,18 @@ func (x *Explainer) Exceptions() api.DNSExceptions {
 			Service: i.Name, Node: i.Node, ID: i.ID, InDNS: e.In, Late: e.Late, Why: e.Why,
 		}
 	}
+
+	for _, found := range x.Observer.AllUnobserved(x.Node.State.Snapshot()) {
+		out.Unobserved = append(out.Unobserved, unobservedCheck(found))
+	}
 	return out
+}
+
+func unobservedCheck(found remote.Unobserved) api.UnobservedCheck {
+	c := found.Check
+	return api.UnobservedCheck{
+		Node: c.Node, CheckID: c.ID, Service: c.ServiceName, ServiceID: c.ServiceID, Why: found.Why, Certain: found.Certain,
+	}
 }
 
 // tagExceptions names no node, because the caller needs permission only for the service.

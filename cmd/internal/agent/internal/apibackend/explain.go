@@ -199,6 +199,10 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 	out.Late = health.IsLate(c)
 	out.LateCause = string(health.CauseOfLate(c))
 	out.DrainOver = c.Condition == health.DrainOver
+	if found, is := x.Observer.Unobserved(x.Node.State.Snapshot(), c); is {
+		out.Unobserved = new(unobservedCheck(found))
+	}
+
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {

@@ -36,6 +36,7 @@ func (rp *Reporter) UpdateGauges() {
 	for _, c := range rp.Store.Checks() {
 		byStatus[c.Status]++
 	}
+	rp.Metrics.Observers.SetUnobserved(len(rp.Observer.AllUnobserved(snap)))
 	rp.updateGuardGauges(snap)
 	rp.Metrics.Tags.Set(tagConflicts(snap))
 	rp.updateSourceGauges()

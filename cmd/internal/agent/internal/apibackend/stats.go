@@ -29,6 +29,7 @@ import (
 	"muster/dns"
 	"muster/metrics"
 	"muster/probes"
+	"muster/probes/remote"
 )
 
 // Reporter gathers the state of the agent's components for `muster info`, `muster doctor` and the metrics.
@@ -45,6 +46,7 @@ type Reporter struct {
 	Store                *local.Store
 	Syncer               *local.Syncer
 	Probes               *probes.Runner
+	Observer             *remote.Observer
 	Sources              *Sources
 	Files                *configfiles.Status
 	DNS                  *dns.Handler   // nil: DNS is off
