@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/client"
 	"muster/catalog/pkg/decode"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
@@ -54,6 +55,11 @@ func (s *commandSet) doctor(c *cli.Context, paths []string) error {
 	target := doctor.Target{Agent: agent, Version: readBuildInfo().Version, Paths: paths, HostRoot: s.HostRoot}
 	if addr, _ := s.Setting(c, "http-addr", "HTTP_ADDR"); addr == "" { // a named agent may be on another host
 		target.DefaultDir = s.HostConfigDir()
+
+		target, err = doctor.Locate(ctx, target, func(addr string) (*client.Client, error) { return s.AgentFoundAt(c, addr) })
+		if err != nil {
+			return err
+		}
 	}
 	found := doctor.Run(ctx, target)
 	if err := ctx.Err(); err != nil {
@@ -61,7 +67,7 @@ func (s *commandSet) doctor(c *cli.Context, paths []string) error {
 	}
 	if err := s.ShowRaw(c, found, func(w io.Writer) {
 		printFindings(w, found, s.Colour(s.Stdout))
-		fmt.Fprint(w, cmp.Or(runbookHint(agent.Addr(), found), "\n"))
+		fmt.Fprint(w, cmp.Or(runbookHint(target.Agent.Addr(), found), "\n"))
 		fmt.Fprintln(w, doctor.Summary(found))
 	}); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -65,15 +66,31 @@ func (con *Console) AgentPool(c *cli.Context, conns int) (*client.Client, error)
 	return con.connect(c, cfg)
 }
 
+// AgentFoundAt is like Agent, for an address that the command has found by itself. The user has not chosen that listener,
+// so even a named token goes there only if it is this host's agent.
+func (con *Console) AgentFoundAt(c *cli.Context, addr string) (*client.Client, error) {
+	token, err := con.namedToken(c)
+	if err != nil {
+		return nil, err
+	}
+
+	con.own = &ownToken{configDir: con.HostConfigDir()}
+	cfg := client.Config{Addr: addr, TokenFor: con.own.tokenFor}
+	if token != "" {
+		cfg.TokenFor = con.own.onlyToAgent(token)
+	}
+	return con.connect(c, cfg)
+}
+
 // AgentWithoutToken is like Agent, for a request that needs no token. It reads no token file.
 func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
 	return con.connect(c, client.Config{})
 }
 
-// connect adds the agent's address and the TLS settings to cfg, and returns the client.
+// connect adds the TLS settings to cfg, and the agent's address if it has none. It returns the client.
 func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
-	cfg.Addr = addr
+	cfg.Addr = cmp.Or(cfg.Addr, addr)
 	cfg.Dial = con.Network.Dial
 	cfg.Warn = con.warnUnlessKnown
 	con.warnOfTenancy()

@@ -73,6 +73,16 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 	return readToken(file, "the token of this host")
 }
 
+// onlyToAgent returns a [client.Config.TokenFor] that guards another token like the host's own.
+func (o *ownToken) onlyToAgent(token string) func(context.Context, net.Conn) (string, error) {
+	return func(ctx context.Context, conn net.Conn) (string, error) {
+		if err := checkListener(ctx, conn, o.dataDir()); err != nil {
+			return "", fmt.Errorf("nothing was sent, because %w", err)
+		}
+		return token, nil
+	}
+}
+
 // dataDir returns the data directory of this host's agent.
 func (o *ownToken) dataDir() string {
 	var settings struct {

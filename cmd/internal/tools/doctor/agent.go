@@ -46,6 +46,8 @@ type configFiles struct {
 	loadErr  error          // why cfg is nil
 	warnings []string
 	problems decode.Problems
+
+	asService *config.Config // like cfg, but the package's unit may add the data directory
 }
 
 // settings holds the settings that checks use. The field names are keys of DebugConfig in /v1/agent/self.
@@ -118,10 +120,7 @@ func readConfigFiles(ctx context.Context, paths []string) configFiles {
 	go func() {
 		var p configFiles
 		if p.warnings, p.problems = config.Validate(paths); len(p.problems) == 0 {
-			cfg, err := config.Load(config.LoadOptions{Paths: paths})
-			if p.loadErr = err; err == nil {
-				p.cfg = &cfg
-			}
+			p.load(paths)
 		}
 		result <- p
 	}()
@@ -130,6 +129,21 @@ func readConfigFiles(ctx context.Context, paths []string) configFiles {
 		return p
 	case <-ctx.Done():
 		return configFiles{loadErr: errors.New("they could not be read in time")}
+	}
+}
+
+func (f *configFiles) load(paths []string) {
+	cfg, err := config.Load(config.LoadOptions{Paths: paths})
+	if err == nil {
+		f.cfg = &cfg
+		f.asService = &cfg
+		return
+	}
+	f.loadErr = err
+
+	cfg, err = config.Load(config.LoadOptions{Paths: paths, Flags: map[string]any{"data_dir": config.PackageDataDir}})
+	if err == nil {
+		f.asService = &cfg
 	}
 }
 
@@ -167,6 +181,7 @@ func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 		}
 		found := ok("%s, a %s in %s, version %s, up for %s, answers at %s",
 			cfg.NodeName, role, cfg.Datacenter, cfg.Own(), c.stats().Text(stats.Uptime), c.Agent.Addr())
+		found = append(found, evaluateLocation(c)...)
 		if waiting := c.settings.RestartNeededFor; len(waiting) > 0 {
 			found = append(found, warn("restart the agent at a convenient time", "the config files have new values that need a restart: %s", strings.Join(waiting, ", "))...)
 		}
@@ -185,7 +200,22 @@ func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 			return append(fail("", "it is not ready: %s", why.Message), evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)...)
 		}
 	}
+	if c.located && !c.refusesToken() {
+		return fail("see the agent's log, or pass that address to -http-addr with the token and the TLS flags that it needs",
+			"a program listens at %s, as the config files say, but doctor cannot ask it: %v", c.Agent.Addr(), c.agentErr)
+	}
 	return evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)
+}
+
+// refusesToken reports whether the agent runs, but does not accept doctor's token.
+func (c *agentInfo) refusesToken() bool {
+	refusal, is := errors.AsType[*client.Error](c.agentErr)
+	return is && (refusal.Status == http.StatusForbidden || refusal.Code == api.TokenUnchecked)
+}
+
+func isUnreachable(err error) bool {
+	_, is := errors.AsType[*client.UnreachableError](err)
+	return is
 }
 
 // evaluateAgentError explains why the agent at an address does not answer. If its config files are known, configured

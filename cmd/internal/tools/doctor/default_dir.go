@@ -2,14 +2,12 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"muster/catalog/client"
 	"muster/catalog/pkg/decode"
 	"muster/cmd/internal/config"
 )
@@ -52,8 +50,7 @@ func (c *agentInfo) useDefaultFiles(paths []string, files configFiles, isRoot bo
 
 	// Other checks would use the files' settings too. They would take the ports of an agent that refuses our token for
 	// another program's, and certificates that only root may read for damaged ones.
-	_, isDown := errors.AsType[*client.UnreachableError](c.agentErr)
-	if !isDown && (c.self == nil || !isRoot) {
+	if !isUnreachable(c.agentErr) && (c.self == nil || !isRoot) {
 		c.cfg = nil
 		c.loadErr = nil
 	}

@@ -54,6 +54,8 @@ type Target struct {
 	DefaultDir string
 	// HostRoot is the directory below which doctor reads the host's resolv.conf. Empty means "/".
 	HostRoot string
+
+	located bool // Agent has its address from the config files, and something listens there
 }
 
 // host returns the machine that doctor runs on.

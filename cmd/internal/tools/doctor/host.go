@@ -46,7 +46,12 @@ func checkPorts(_ context.Context, c *agentInfo) []Finding {
 		}
 		return evaluateServedPorts(wanted, all)
 	}
-	return evaluateFreePorts(wanted, all)
+
+	found := evaluateFreePorts(wanted, all)
+	if mayRun := c.located || c.refusesToken(); mayRun && found[0].Level == Fail {
+		return skip("%s, and may be the agent", found[0].Text)
+	}
+	return found
 }
 
 // ports lists the configured addresses that have a fixed port.
