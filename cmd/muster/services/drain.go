@@ -124,7 +124,7 @@ func (s *commandSet) startDrain(c *cli.Context, agent *client.Client) (time.Dura
 	if wanted := c.Int("min-others"); wanted == 0 {
 		warnings, err = lastInstanceWarnings(c.Context, agent, id)
 	} else {
-		err = requireOthers(c.Context, agent, id, wanted)
+		warnings, err = requireOthers(c.Context, agent, id, wanted)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("nothing is drained: %w", err)

@@ -53,6 +53,7 @@ func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) 
 		if r.inDNS && r.healthy+r.reserve == 0 {
 			warnings = append(warnings, fmt.Sprintf("this takes the last instance of %q out of DNS: no other is healthy", r.service))
 		}
+		warnings = append(warnings, r.copies...)
 		if isUnusual(r.doubt) {
 			doubt = r.doubt
 		}
@@ -84,13 +85,13 @@ func (s *commandSet) warnAll(warnings []string) {
 
 // requireOthers returns an error unless the service of an instance has enough other healthy instances. With an empty ID,
 // each service of the agent needs them on other nodes.
-func requireOthers(ctx context.Context, agent *client.Client, id string, wanted int) error {
+func requireOthers(ctx context.Context, agent *client.Client, id string, wanted int) (warnings []string, err error) {
 	remainders, err := remaindersOf(ctx, agent, id)
 	if err != nil {
-		return fmt.Errorf("cannot count the other instances: %w", err)
+		return nil, fmt.Errorf("cannot count the other instances: %w", err)
 	}
 	if id == "" && agent.ResultsHidden() {
-		return errors.New("cannot count the other instances: ACLs hide services of this node from the token")
+		return nil, errors.New("cannot count the other instances: ACLs hide services of this node from the token")
 	}
 
 	for _, r := range remainders {
@@ -98,13 +99,15 @@ func requireOthers(ctx context.Context, agent *client.Client, id string, wanted 
 		case r.isOut:
 		case r.doubt != nil && !r.inDNS && allFail(ctx, agent, r.leaving):
 		case r.doubt != nil:
-			return fmt.Errorf("cannot count the other instances of %q: %w", r.service, r.doubt)
+			return nil, fmt.Errorf("cannot count the other instances of %q: %w", r.service, r.doubt)
 		case r.healthy < wanted:
-			return fmt.Errorf("%q has %s, and -min-others asks for %d. `muster why %s` shows them",
+			return nil, fmt.Errorf("%q has %s, and -min-others asks for %d. `muster why %s` shows them",
 				r.service, terminal.Count(r.healthy, "other healthy instance"), wanted, r.service)
 		}
+
+		warnings = append(warnings, r.copies...)
 	}
-	return nil
+	return warnings, nil
 }
 
 // allFail reports whether the agent's own checks show that instances are critical or in maintenance. So a broken version

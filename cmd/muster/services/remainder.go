@@ -25,6 +25,8 @@ type remainder struct {
 	healthy int // other instances, as `ready` judges
 	reserve int // other instances that DNS leaves out only while it has better ones
 
+	copies []string // warnings about those that stay in DNS through another node
+
 	doubt error // why these facts are missing or may be outdated, or nil
 }
 
@@ -98,16 +100,23 @@ func (r *remainder) ask(ctx context.Context, agent *client.Client) error {
 }
 
 func (r *remainder) count(e *api.Explanation) {
-	listed := 0
+	var leaving, others []*api.ExplainedInstance
 	for _, c := range e.Names[0].Considered {
-		verdict := health.Verdict(c.Verdict)
-
 		switch {
 		case !isOfOwnDatacenter(&c, e):
 		case catalog.EqualFold(c.Node, e.Agent.Node) && slices.Contains(r.leaving, c.ID):
-			listed++
-			r.inDNS = r.inDNS || isEligible(&c)
-		case whyUnfit(&c) == "":
+			leaving = append(leaving, &c)
+		default:
+			others = append(others, &c)
+		}
+	}
+
+	r.inDNS = slices.ContainsFunc(leaving, isEligible)
+	r.copies = copyWarnings(r.service, leaving, others)
+
+	for _, c := range others {
+		switch verdict := health.Verdict(c.Verdict); {
+		case whyUnfit(c) == "":
 			r.healthy++
 		case verdict == health.Overdue, verdict == health.NotReporting:
 			r.reserve++
@@ -115,5 +124,10 @@ func (r *remainder) count(e *api.Explanation) {
 	}
 
 	// An instance that a stale catalog lacks may be in the DNS of other agents.
-	r.isOut = !r.inDNS && (listed == len(r.leaving) || !e.Stale)
+	r.isOut = !r.inDNS && (len(leaving) == len(r.leaving) || !e.Stale)
+}
+
+// isOutOfReach reports whether DNS leaves out a healthy instance only because this agent cannot reach its host.
+func isOutOfReach(c *api.ExplainedInstance) bool {
+	return c.Verdict == "out-of-reach" && catalog.Status(c.Status).Healthy()
 }
