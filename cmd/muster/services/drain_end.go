@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
@@ -20,8 +21,9 @@ import (
 // awaitedTimeout limits the lookup of the awaited checks, because a unit's start may wait for the command.
 const awaitedTimeout = 2 * time.Second
 
-// warnOfAwaitedChecks says which instances still wait after their drain. An empty ID means all instances of the agent.
-func (s *commandSet) warnOfAwaitedChecks(ctx context.Context, agent *client.Client, id string) {
+// warnOfWhatIsStillOut says which instances have other maintenance, or still wait after their drain. An empty ID means
+// all instances of the agent.
+func (s *commandSet) warnOfWhatIsStillOut(ctx context.Context, agent *client.Client, id string) {
 	ctx, cancel := context.WithTimeout(ctx, awaitedTimeout)
 	defer cancel()
 
@@ -30,10 +32,30 @@ func (s *commandSet) warnOfAwaitedChecks(ctx context.Context, agent *client.Clie
 		return // the command has done its work, and this is only advice
 	}
 
+	s.warnOfOtherMaintenance(checks, id)
+
 	awaited := awaitedByInstance(checks)
 	for _, instance := range slices.Sorted(maps.Keys(awaited)) {
 		if id == "" || id == instance {
 			fmt.Fprintf(s.Stderr, "%s is still out: %s\n", terminal.Printable(instance), waitText(awaited[instance]))
+		}
+	}
+}
+
+// warnOfOtherMaintenance names the maintenance that "maint -disable" has not ended. The node and each instance have their own.
+func (s *commandSet) warnOfOtherMaintenance(checks []api.CheckStanding, id string) {
+	for _, k := range checks {
+		if catalog.OriginOfCheck(k.CheckID, k.ServiceID) != catalog.FromMaintenance || isDrainOver(&k) {
+			continue
+		}
+
+		switch instance := terminal.Printable(k.ServiceID); {
+		case id == "" && instance != "":
+			fmt.Fprintf(s.Stderr, "%s is still out: it has its own maintenance or drain. To end that: %s maint -disable -service %s\n",
+				instance, s.Name, terminal.ShellWord(instance))
+		case id != "" && instance == "":
+			fmt.Fprintf(s.Stderr, "%s is still out: its node is in maintenance or drained. To end that: %s maint -disable\n",
+				terminal.Printable(id), s.Name)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-func TestMaintNamesTheAwaitedChecks(t *testing.T) {
+func TestMaintNamesWhatIsStillOut(t *testing.T) {
 	const (
 		waiting = `200 [
 			{"CheckID": "deep", "ServiceID": "web", "Awaited": true},
@@ -15,6 +15,10 @@ func TestMaintNamesTheAwaitedChecks(t *testing.T) {
 			{"CheckID": "ping", "ServiceID": "db", "Awaited": true},
 			{"CheckID": "_service_tag:db:primary", "ServiceID": "db", "Awaited": true},
 			{"CheckID": "http", "ServiceID": "cache"}]`
+
+		drained = `200 [
+			{"CheckID": "_service_maintenance:my db", "ServiceID": "my db"},
+			{"CheckID": "_service_maintenance:cache", "ServiceID": "cache", "DrainOver": true}]`
 
 		web = `web is still out: after its drain, it waits for check "deep" to pass` + "\n"
 		db  = `db is still out: after its drain, it waits for checks "ping", "_service_tag:db:primary" to pass` + "\n"
@@ -24,6 +28,11 @@ func TestMaintNamesTheAwaitedChecks(t *testing.T) {
 		{"an instance that waits", "web", waiting, web},
 		{"an instance that is back", "cache", waiting, ""},
 		{"a node", "", waiting, db + web},
+		{"a node with a drained instance", "", drained,
+			"my db is still out: it has its own maintenance or drain. To end that: muster maint -disable -service 'my db'\n"},
+		{"an instance beside a drained one", "web", drained, ""},
+		{"an instance of a drained node", "web", `200 [{"CheckID": "_node_maintenance"}]`,
+			"web is still out: its node is in maintenance or drained. To end that: muster maint -disable\n"},
 		{"a failed lookup", "web", "500 broken", ""},
 	} {
 		agent := consoletest.NewAgent(t, map[string]string{

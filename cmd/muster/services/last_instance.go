@@ -51,7 +51,7 @@ func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) 
 
 	for _, r := range remainders {
 		if r.inDNS && r.healthy+r.reserve == 0 {
-			warnings = append(warnings, fmt.Sprintf("this takes the last instance of %q out of DNS: no other is healthy", r.service))
+			warnings = append(warnings, r.lastInstanceText())
 		}
 		warnings = append(warnings, r.copies...)
 		if isUnusual(r.doubt) {
@@ -63,6 +63,22 @@ func lastInstanceWarnings(ctx context.Context, agent *client.Client, id string) 
 		warnings = append(warnings, fmt.Sprintf("cannot tell whether this takes a service's last instance out of DNS: %v", doubt))
 	}
 	return warnings, nil
+}
+
+func (r *remainder) lastInstanceText() string {
+	reason := "no other is healthy"
+	if r.distant > 0 {
+		reason = "each other healthy one is out of this host's reach"
+	}
+	return fmt.Sprintf("this takes the last instance of %q out of DNS: %s", r.service, reason)
+}
+
+func (r *remainder) tooFewError(wanted int) error {
+	has := terminal.Count(r.healthy, "other healthy instance")
+	if r.distant > 0 {
+		has += fmt.Sprintf(", apart from %d out of this host's reach", r.distant)
+	}
+	return fmt.Errorf("%q has %s, and -min-others asks for %d. `muster why %s` shows them", r.service, has, wanted, r.service)
 }
 
 // isUnusual reports whether a doubt is worth a warning. A deployment's token may read nothing but its service, and an
@@ -101,8 +117,7 @@ func requireOthers(ctx context.Context, agent *client.Client, id string, wanted 
 		case r.doubt != nil:
 			return nil, fmt.Errorf("cannot count the other instances of %q: %w", r.service, r.doubt)
 		case r.healthy < wanted:
-			return nil, fmt.Errorf("%q has %s, and -min-others asks for %d. `muster why %s` shows them",
-				r.service, terminal.Count(r.healthy, "other healthy instance"), wanted, r.service)
+			return nil, r.tooFewError(wanted)
 		}
 
 		warnings = append(warnings, r.copies...)

@@ -102,7 +102,7 @@ func (s *commandSet) maint(c *cli.Context) error {
 	}
 	fmt.Fprintf(s.Stdout, "%s is now %s\n", what, now)
 	if disable {
-		s.warnOfAwaitedChecks(c.Context, agent, service)
+		s.warnOfWhatIsStillOut(c.Context, agent, service)
 		s.warnOfHolds(c, agent, service)
 	}
 	return nil

@@ -24,6 +24,7 @@ type remainder struct {
 
 	healthy int // other instances, as `ready` judges
 	reserve int // other instances that DNS leaves out only while it has better ones
+	distant int // other instances that are healthy, but out of this host's reach
 
 	copies []string // warnings about those that stay in DNS through another node
 
@@ -120,6 +121,8 @@ func (r *remainder) count(e *api.Explanation) {
 			r.healthy++
 		case verdict == health.Overdue, verdict == health.NotReporting:
 			r.reserve++
+		case isOutOfReach(c):
+			r.distant++
 		}
 	}
 

@@ -3,13 +3,13 @@ package doctor
 import (
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/stats"
+	"muster/cmd/internal/terminal"
 )
 
 // checkHolds reports the holds that revoked hosts have left. It reports nothing if there are none.
@@ -40,7 +40,7 @@ func LiftArguments(s api.Selection) string {
 	words := []string{"maint", "-disable"}
 	add := func(flag, value string) {
 		if value != "" {
-			words = append(words, flag, shellWord(value))
+			words = append(words, flag, terminal.ShellWord(value))
 		}
 	}
 	add("-node", s.Node)
@@ -52,13 +52,4 @@ func LiftArguments(s api.Selection) string {
 	add("-region", s.Region)
 	add("-zone", s.Zone)
 	return strings.Join(words, " ")
-}
-
-var plainWord = regexp.MustCompile(`^[\w][\w.=/:-]*$`)
-
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
