@@ -71,11 +71,12 @@ func (s *commandSet) why(c *cli.Context) error {
 }
 
 // printExplanation prints an explanation as text. The answer and its causes come first, then the instances, and then
-// how the agent has read the name.
+// how the agent has read the name. A long list of records follows the instances.
 func printExplanation(w io.Writer, e *api.Explanation, hints [][]string, verbose bool) {
 	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, answerSummary(e))
-	for _, record := range e.Answer {
-		fmt.Fprintf(w, "    %s\n", record)
+	recordsLead := len(e.Answer) <= longList
+	if recordsLead {
+		printRecords(w, e.Answer)
 	}
 	printSection(w, hints)
 
@@ -91,8 +92,22 @@ func printExplanation(w io.Writer, e *api.Explanation, hints [][]string, verbose
 		reading = readingRows(n, verbose)
 	}
 
+	if !recordsLead {
+		fmt.Fprintln(w, "\nRecords:")
+		printRecords(w, e.Answer)
+	}
+
 	rows := slices.Concat(reading, deliveryRows(e), bareAliasRows(e), biasRows(e), recoveryRows(e), fileRows(e))
 	printSection(w, append(rows, []string{"Agent:", answeredBy(e, verbose)}))
+}
+
+// longList is the number of records or instances above which they would push the causes off the first screen.
+const longList = 20
+
+func printRecords(w io.Writer, records []string) {
+	for _, record := range records {
+		fmt.Fprintf(w, "    %s\n", record)
+	}
 }
 
 // printSection prints a blank line and a table, unless there are no rows.

@@ -30,7 +30,7 @@ func printInstances(w io.Writer, n *api.ExplainedName, verbose bool) {
 
 func consideredRows(n *api.ExplainedName) [][]string {
 	rows := [][]string{{"", "Instance", "Node", "Datacenter", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
-	for _, c := range n.Considered {
+	for _, c := range leftOutFirst(n.Considered) {
 		port, weight := "", ""
 		if c.Port > 0 {
 			port = strconv.Itoa(c.Port)
@@ -49,6 +49,23 @@ func consideredRows(n *api.ExplainedName) [][]string {
 		})
 	}
 	return dropEmptyColumns(rows)
+}
+
+// leftOutFirst begins a long list with the instances that cannot be in the answer. A short list keeps its order.
+func leftOutFirst(all []api.ExplainedInstance) []api.ExplainedInstance {
+	if len(all) <= longList {
+		return all
+	}
+
+	var out, eligible []api.ExplainedInstance
+	for _, c := range all {
+		if isEligible(&c) {
+			eligible = append(eligible, c)
+		} else {
+			out = append(out, c)
+		}
+	}
+	return append(out, eligible...)
 }
 
 // countMaintenance returns how many reasons for maintenance an instance has: its own, its node's and holds.

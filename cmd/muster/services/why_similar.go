@@ -45,10 +45,32 @@ func similarRows(ctx context.Context, agent *client.Client, e *api.Explanation) 
 		hint = names.forNode(ctx, last.Node)
 	}
 
-	if hint == "" {
+	var rows [][]string
+	if missing {
+		rows = namesakeRows(ctx, agent, last)
+	}
+	if hint != "" {
+		rows = append(rows, []string{"Hint:", hint})
+	}
+	return rows
+}
+
+// namesakeRows points to the node that has the name of a missing service.
+func namesakeRows(ctx context.Context, agent *client.Client, n *api.ExplainedName) [][]string {
+	label, rest, isService := strings.Cut(n.Name, ".service.")
+	if !isService {
 		return nil
 	}
-	return [][]string{{"Hint:", hint}}
+
+	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	defer cancel()
+
+	name := label + ".node." + strings.TrimSuffix(rest, ".")
+	e, err := agent.Explain(ctx, name, "", false)
+	if err != nil || len(e.Names) == 0 || len(e.Names[0].Considered) == 0 {
+		return nil // the token may not read such a node, or there is none
+	}
+	return [][]string{{"Hint:", fmt.Sprintf("%q is a node, and not a service. Its name is %q", label, name)}}
 }
 
 // withSimilarService adds a suggestion to the agent's refusal to explain a service. A token for "checkout" alone may

@@ -15,9 +15,12 @@ func agentWithNames(t *testing.T) *client.Client {
 	lists := map[string]string{
 		"/v1/catalog/services": `{"checkout": ["canary"], "web": []}`,
 		"/v1/catalog/nodes":    `[{"Node": "server1"}]`,
+
+		"/v1/dns/explain server1.node.consul": `{"Names": [{"Considered": [{"Node": "server1"}]}]}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = w.Write([]byte(lists[r.URL.Path])) // the client notices a failure
+		request := strings.TrimSpace(r.URL.Path + " " + r.FormValue("name"))
+		_, _ = w.Write([]byte(lists[request])) // the client notices a failure
 	}))
 	t.Cleanup(server.Close)
 
@@ -39,6 +42,9 @@ func TestSimilarRows(t *testing.T) {
 		{"a mistyped service", api.ExplainedName{Service: "chekout"}, `did you mean the service "checkout"?`},
 		{"a mistyped tag", api.ExplainedName{Service: "Checkout", Tag: "canry"}, `did you mean the tag "canary"?`},
 		{"a mistyped node", api.ExplainedName{Node: "sever1"}, `did you mean the node "server1"?`},
+		{"a node in place of a service", api.ExplainedName{Name: "server1.service.consul.", Service: "server1"},
+			`"server1" is a node, and not a service. Its name is "server1.node.consul"`},
+		{"neither of the two", api.ExplainedName{Name: "mail.service.consul.", Service: "mail"}, ""},
 		{"nothing in the list is close", api.ExplainedName{Service: "secrt"}, ""},
 		{"service and tag exist", api.ExplainedName{Service: "checkout", Tag: "canary"}, ""},
 		{"a prepared query names the service", api.ExplainedName{Service: "chekout", Query: "q"}, ""},

@@ -167,6 +167,11 @@ func needsConfigFiles(c *agentInfo) string {
 func Run(ctx context.Context, p Target) []Finding {
 	p.Timeout = cmp.Or(p.Timeout, defaultTimeout)
 	c := collectInfo(ctx, p)
+
+	if len(p.Paths) == 0 && c.isNewHost() {
+		c.loadErr = nil // init and enroll complete the files
+		return adviseSetUp(runChecks(ctx, &c, allChecks))
+	}
 	return runChecks(ctx, &c, allChecks)
 }
 
