@@ -53,6 +53,30 @@ export const steps = {
     for (const Node of ["app1", "app2"]) await agent.put("/v1/catalog/deregister", { Node });
   },
 
+  async "a check that nobody probes says so, and keeps its status"({ view, agent, look }) {
+    const register = (Output) => agent.put("/v1/catalog/register", {
+      Node: "rds", Address: "192.0.2.1", Service: { Service: "orders", Port: 5432 },
+      Check: { Name: "up", ServiceID: "orders", Status: "passing", Output, Definition: { TCP: "192.0.2.1:5432" } },
+    });
+    await register("");
+
+    for (const page of ["#/services", "#/nodes/rds", "#/services/orders"]) {
+      await visit(view, agent.base, page);
+      await view.getByText("no agent probes it").waitFor();
+    }
+
+    const warning = view.locator(".check.passing").getByText(/No agent probes this check.*external_probes\.enabled/);
+    await warning.waitFor();
+    await view.locator(".pane").getByText("registered in the catalog").waitFor();
+    await look("unobserved");
+    await view.setViewportSize({ width: 400, height: 900 });
+    await look("unobserved-phone");
+
+    await register("from another program");
+    await warning.waitFor({ state: "detached" });
+    await agent.put("/v1/catalog/deregister", { Node: "rds" });
+  },
+
   async "a long node name keeps the part that tells it apart"({ view, agent, look }) {
     const nodes = ["production-frankfurt-storefront-01", "web02.production.frankfurt.example.com"];
     for (const Node of nodes) {

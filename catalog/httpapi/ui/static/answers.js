@@ -14,6 +14,7 @@ export class Answers {
   #instances = new Map(); // these two are by lower-case service name
   #tags = new Map();
   #out = new Map(); // why an instance is out, by instanceKey
+  #unobserved = new Map(); // the checks that nobody probes, by lower-case node name
 
   constructor(app, changed) {
     if (!datacenter) this.#follow(app, changed);
@@ -26,7 +27,22 @@ export class Answers {
     if (!service || !this.#all) return service;
 
     const key = service.name.toLowerCase();
-    return withAnswers(service, { Failure: this.#all.Failure, Instances: this.#instances.get(key), Tags: this.#tags.get(key) });
+    const answered = withAnswers(service, { Failure: this.#all.Failure, Instances: this.#instances.get(key), Tags: this.#tags.get(key) });
+    return this.#unobserved.size > 0 ? this.#markUnobserved(answered) : answered;
+  }
+
+  // unobservedOn returns the checks of a node that no agent probes.
+  unobservedOn(node) { return this.#unobserved.get(node.toLowerCase()) ?? []; }
+
+  // isUnobserved reports whether the status of an instance rests on such a check.
+  isUnobserved({ node, id }) { return this.unobservedOn(node).some((c) => c.ServiceID === "" || c.ServiceID === id); }
+
+  // The status stays, and a real failure keeps its place in the list of services.
+  #markUnobserved(service) {
+    const first = service.instances.find((i) => this.isUnobserved(i));
+    if (!first || service.remark || service.cause) return service;
+
+    return { ...service, remark: `${first.node}: no agent probes it` };
   }
 
   /**
@@ -53,8 +69,9 @@ export class Answers {
       app.showError("answers", failure?.status ? failure : null); // the mark at the top reports a lost agent
       if (JSON.stringify(all) !== JSON.stringify(this.#all)) {
         this.#all = all;
-        this.#instances = byService(all?.Instances);
-        this.#tags = byService(all?.Tags);
+        this.#instances = groupBy("Service", all?.Instances);
+        this.#tags = groupBy("Service", all?.Tags);
+        this.#unobserved = groupBy("Node", all?.Unobserved);
         this.#out = reasonsToBeOut(all?.Instances);
         changed();
       }
@@ -72,10 +89,10 @@ function reasonsToBeOut(exceptions = []) {
   return new Map(out.map((x) => [instanceKey(x.Node, x.ID), x.Why]));
 }
 
-function byService(exceptions = []) {
+function groupBy(field, exceptions = []) {
   const groups = new Map();
   for (const x of exceptions) {
-    const key = x.Service.toLowerCase();
+    const key = x[field].toLowerCase();
     if (!groups.has(key)) groups.set(key, []);
     groups.get(key).push(x);
   }

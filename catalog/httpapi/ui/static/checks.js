@@ -15,8 +15,8 @@ export async function checkStates(app, node) {
   return new Map((await get("/v1/agent/checks/standing")).map((s) => [s.CheckID, s]));
 }
 
-// checkList shows checks, worst first. known is the result of checkStates.
-export function checkList(app, checks, known) {
+// checkList shows checks, worst first. known is the result of checkStates, and unobserved that of Answers.unobservedOn.
+export function checkList(app, checks, known, unobserved) {
   if (checks.length === 0) return h("p", { class: "empty" }, "No checks. DNS always includes it.");
   const rows = checks.map((c) => ({ check: c, status: statusOf(c), name: c.Name || c.CheckID })).sort(order);
   return h("ul", { class: "checks" }, rows.map(({ check, status, name }) => {
@@ -24,11 +24,16 @@ export function checkList(app, checks, known) {
     return h("li", { class: `check ${status}`, key: `${check.Node}/${check.CheckID}` },
       h("p", { class: "line" }, badge(status), h("strong", null, name),
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
+      unobservedLine(unobserved.find((c) => c.CheckID === check.CheckID)),
       output && h("pre", null, rewordFlaky(output)),
       check.Notes && h("p", { class: "dim" }, check.Notes),
       now && stateLine(app, check, now),
       history(app, check));
   }));
+}
+
+function unobservedLine(check) {
+  return check && h("p", { class: "bad" }, `No agent probes this check, so it keeps its status: ${check.Why}.`);
 }
 
 // tagCheckList shows the checks of an instance's tag rules, as the agent's explanation of a name has them.

@@ -151,7 +151,7 @@ export function nodePage(app, route) {
     const node = app.catalog.nodes.get(name.toLowerCase());
     const checks = app.catalog.checksOf(name, ""), member = peers.members.get(name.toLowerCase());
     const reasons = [...node?.instances.values() ?? []].map((i) => answers.whyOut(i));
-    const fingerprint = JSON.stringify([node?.row, reasons, node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
+    const fingerprint = JSON.stringify([node?.row, reasons, answers.unobservedOn(name), node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
     const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, answers, peers.isNotReporting(name));
@@ -169,12 +169,12 @@ export function nodePage(app, route) {
         facts([["Address", node.row.Address], ["Agent", agentBadge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
           ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster], ["ID", node.row.ID],
           ...Object.entries(node.row.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])]),
-        h("h2", null, "Node checks"), checkList(app, checks, known),
+        h("h2", null, "Node checks"), checkList(app, checks, known, answers.unobservedOn(name)),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances (${instances.length})`),
         table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
-          wrapped(address(i.address || node.row.Address, i.port)), instanceCause(i)])),
+          wrapped(address(i.address || node.row.Address, i.port)), instanceCause(i) || (answers.isUnobserved(i) && "no agent probes it")])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }

@@ -29,7 +29,8 @@ export function servicePage(app, route) {
     columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Address", class: "wide address" }, { title: "Tags", class: "wide instance-tags" }],
     cells: (i) => [
       instanceName("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i),
-      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)],
+      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`),
+        !i.note && answers.isUnobserved(i) && h("span", { class: "dim" }, " unprobed")],
       address(i.at, i.port),
       i.tags.length > 0 ? h("span", { title: i.tags.join(", ") }, tags(i.tags)) : "",
     ],
@@ -63,7 +64,8 @@ export function servicePage(app, route) {
     if (!chosen) return redraw(pane, h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
     const checks = app.catalog.checksOf(chosen.node, chosen.id);
     const ofTags = tagChecks.get(key);
-    const fingerprint = JSON.stringify([chosen, details, ofTags, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
+    const unobserved = answers.unobservedOn(chosen.node);
+    const fingerprint = JSON.stringify([chosen, details, unobserved, ofTags, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
     redraw(pane,
@@ -71,7 +73,7 @@ export function servicePage(app, route) {
       facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
-      checkList(app, checks, known),
+      checkList(app, checks, known, unobserved),
       ofTags && [h("h3", null, "Checks of tag rules"), tagCheckList(ofTags)],
       maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)));
   }

@@ -6,12 +6,14 @@ import { badge, table, time } from "./dom.js";
 
 // sourceOf asks the agent for the source of an instance, which only the agent of its node knows.
 export async function sourceOf(app, node, id) {
+  if (!app.catalog.hasAgent(node) && !app.here(node)) return "catalog";
+
   const self = await app.self();
   if (datacenter || self.Config.NodeName.toLowerCase() !== node.toLowerCase()) return "agent";
   return (await find(path("/v1/agent/service/", id)))?.Source;
 }
 
-const texts = { file: "a config file", http: "the HTTP API", agent: "registered at its node's agent" };
+const texts = { file: "a config file", http: "the HTTP API", agent: "registered at its node's agent", catalog: "registered in the catalog" };
 
 export function sourceText(source) {
   return texts[source] ?? source ?? "";
