@@ -33,6 +33,12 @@ export const steps = {
     await view.locator(".facts").getByText(ofHost.Name).waitFor(); // commands need the real name
 
     await view.goto(`${agent.base}/ui/#/access/tokens`);
+    const unfold = view.getByRole("button", { name: "Show tokens of hosts (1)" });
+    await unfold.waitFor();
+    assert.equal(await row(view, "enrolled host server1").count(), 0);
+    await look("tokens");
+
+    await unfold.click();
     await row(view, "enrolled host server1").getByRole("cell", { name: "host server1", exact: true }).click();
     await view.locator(".facts").getByRole("link", { name: "host server1" }).waitFor();
 

@@ -77,6 +77,33 @@ export const steps = {
     await agent.put("/v1/catalog/deregister", { Node: "rds" });
   },
 
+  async "a service shows its DNS name, whole ports, and the tag that differs"({ view, agent, look }) {
+    const shared = ["production", "frankfurt", "postgres-16", "backup-nightly", "team-payments"];
+    const nodes = [["pg1", "192.168.100.200", "primary"], ["pg2", "2001:db8:100:20::12", "replica"]];
+    for (const [Node, Address, role] of nodes) {
+      await agent.put("/v1/catalog/register", { Node, Address, Service: { Service: "pg", Port: 25432, Tags: [...shared, role] } });
+    }
+
+    await visit(view, agent.base, "#/services/pg");
+    const table = view.getByRole("table", { name: "Instances of pg" });
+    const linesOf = (ports) => ports.map((port) => port.getClientRects().length);
+
+    for (const width of [1920, 1280, 1024, 400]) {
+      await view.setViewportSize({ width, height: 740 });
+      await eventually(async () => {
+        assert.deepEqual(await table.locator(".tag:first-child:visible").allInnerTexts(), ["primary", "replica"]);
+        assert.deepEqual(await table.locator(".port").evaluateAll(linesOf), [1, 1]);
+      });
+      await look(`service-${width}`);
+    }
+
+    await view.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+    await view.getByRole("button", { name: "Copy" }).click();
+    await eventually(async () => assert.equal(await view.evaluate("navigator.clipboard.readText()"), "pg.service.consul"));
+
+    for (const [Node] of nodes) await agent.put("/v1/catalog/deregister", { Node });
+  },
+
   async "a long node name keeps the part that tells it apart"({ view, agent, look }) {
     const nodes = ["production-frankfurt-storefront-01", "web02.production.frankfurt.example.com"];
     for (const Node of nodes) {

@@ -71,6 +71,25 @@ export const steps = {
     await view.locator("#live[data-state=live]").waitFor();
   },
 
+  async "no page says that there is nothing where the token cannot see"({ view, agent, look }) {
+    const { SecretID } = JSON.parse(await agent.put("/v1/acl/token", { Policies: [{ Name: "ui" }] }));
+    const { ID } = JSON.parse(await agent.put("/v1/session/create", {}));
+    await agent.put(`/v1/kv/motd?acquire=${ID}`, "hello");
+
+    await view.goto(`${agent.base}/ui/`);
+    await signIn(view, SecretID);
+
+    for (const [page, lists] of [["kv/", 1], ["sessions", 2]]) {
+      await view.goto(`${agent.base}/ui/#/${page}`);
+      await view.reload(); // each page must find out by itself
+      await eventually(async () => assert.equal(await view.getByText("Your token sees nothing here").count(), lists));
+      assert.doesNotMatch(await view.locator("main").innerText(), /\bNo |0 of 0/);
+    }
+    await look("sessions-hidden");
+
+    await agent.put(`/v1/session/destroy/${ID}`);
+  },
+
   async "an anonymous reader of one service gets no form"({ view, agent }) {
     await withAnonymousRules(agent, 'service "web" { policy = "read" } node "server1" { policy = "read" }', async () => {
       await visit(view, agent.base, "#/services");

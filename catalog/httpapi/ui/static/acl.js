@@ -4,7 +4,7 @@ import { aclRow, granted } from "./acl-row.js";
 import { follow } from "./api.js";
 import { h, time } from "./dom.js";
 import { matches } from "./health.js";
-import { isHostPolicy, policyName } from "./host-policy.js";
+import { isHostPolicy, isHostToken, policyName } from "./host-policy.js";
 import { List } from "./list.js";
 import { toolbar } from "./toolbar.js";
 
@@ -30,6 +30,7 @@ export function aclPage(app, route) {
 
 function listPage(app, route, kind) {
   const { title, path, id, name, columns, cells } = kinds[kind], stop = new AbortController();
+  const isOfHost = kind === "tokens" ? isHostToken : isHostPolicy;
   let rows = null;
   const list = new List({ label: title, empty: "None.", key: id, columns, cells: (row) => [h("a", { href: app.link("access", kind, id(row)) }, name(row)), ...cells(row)] });
   let unfolded = route.query.has("hosts");
@@ -42,17 +43,17 @@ function listPage(app, route, kind) {
     show();
   }
 
-  // A cluster has a policy for each host, so these come last, and only on request. A filter always searches them.
+  // A cluster has a policy and a token for each host, so these come last, and only on request. A filter always searches them.
   function show() {
     if (!rows) return;
 
     const found = rows.filter((row) => matches(tools.words, searchedTexts(row)));
     found.sort((a, b) => name(a).localeCompare(name(b)));
-    const ofHosts = found.filter(isHostPolicy);
-    const others = found.filter((row) => !isHostPolicy(row));
+    const ofHosts = found.filter(isOfHost);
+    const others = found.filter((row) => !isOfHost(row));
 
     fold.hidden = ofHosts.length === 0 || tools.words !== "";
-    fold.textContent = `${unfolded ? "Hide" : "Show"} policies of hosts (${ofHosts.length})`;
+    fold.textContent = `${unfolded ? "Hide" : "Show"} ${kind} of hosts (${ofHosts.length})`;
 
     const wanted = unfolded || tools.words ? [...others, ...ofHosts] : others;
     tools.setCount(`${wanted.length} of ${rows.length}`);

@@ -18,10 +18,15 @@ export function setAccess(what, value) {
   access.dispatchEvent(new Event("change"));
 }
 
-// noResults returns the message for an empty result.
+// noResults returns the message for an empty result. text says that there is nothing, which holds only if ACLs hide nothing.
 export function noResults(text) {
   if (!access.hidden) return text;
-  return hasToken ? `${text} ACLs hide what your token may not read.` : `ACLs hide results from requests without a token. Enter a token to see them. ${tokenSource}`;
+  return hasToken ? "Your token sees nothing here. ACLs hide what it may not read." : `ACLs hide results from requests without a token. Enter a token to see them. ${tokenSource}`;
+}
+
+// shownOf returns "3 of 5", with an optional noun. It is empty where a 0 may only mean that ACLs hide everything.
+export function shownOf(shown, all, noun = "") {
+  return all === 0 && access.hidden ? "" : `${shown} of ${all} ${noun}`.trim();
 }
 
 // Refused is a response with a failure status. byToken means that another token might succeed.

@@ -14,6 +14,17 @@ export function isHostPolicy(policy) {
 }
 
 /**
+ * isHostToken is false for a token that somebody has given another policy or a role, so that it stays in sight.
+ *
+ * @param {{Description?: string, Policies?: Policy[], Roles?: object[]}} token
+ * @returns {boolean}
+ */
+export function isHostToken({ Description, Policies, Roles }) {
+  const onlyHostPolicy = Policies?.length === 1 && isHostPolicy(Policies[0]) && !Roles?.length;
+  return onlyHostPolicy && hostDescription.test(Description ?? "");
+}
+
+/**
  * policyName returns "host web1" for the policy of that host. If somebody has changed its description, it keeps its real
  * name, like all other policies.
  *

@@ -1,6 +1,6 @@
 // Shows the keys under a prefix as a folder.
 
-import { follow } from "./api.js";
+import { follow, shownOf } from "./api.js";
 import { h } from "./dom.js";
 import { matches } from "./health.js";
 import { keyPage } from "./key.js";
@@ -40,7 +40,7 @@ function folderPage(app, route, prefix) {
   function show() {
     if (!keys) return;
     const wanted = keys.filter((k) => matches(tools.words, [k.slice(prefix.length)]));
-    tools.setCount(`${wanted.length} of ${keys.length}`);
+    tools.setCount(shownOf(wanted.length, keys.length));
     list.set(wanted);
   }
   follow(`/v1/kv/${encodeURIComponent(prefix)}?keys&separator=%2F`, stop.signal, (found) => { keys = found ?? []; show(); }, (error) => app.showError("kv", error));

@@ -1,11 +1,12 @@
 // The list of nodes and the page of one node.
 
 import { Answers } from "./answers.js";
-import { find, follow, get, noResults } from "./api.js";
+import { access, find, follow, get, noResults, shownOf } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
+import { endpoint } from "./endpoint.js";
+import { byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -126,7 +127,7 @@ export function nodesPage(app, route) {
     const partlyHeld = all.filter((n) => n.partlyHeld).length;
     const held = all.filter((n) => n.status === "maintenance").length - partlyHeld;
     const failing = all.filter((n) => n.status !== "passing").length - held - partlyHeld;
-    const counts = [`${wanted.length} of ${all.length} nodes`, failing && `${failing} with failures`, held && `${held} in maintenance`,
+    const counts = [shownOf(wanted.length, all.length, "nodes"), failing && `${failing} with failures`, held && `${held} in maintenance`,
       partlyHeld && `${partlyHeld} with instances in maintenance`];
     tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
@@ -171,10 +172,10 @@ export function nodePage(app, route) {
           ...Object.entries(node.row.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])]),
         h("h2", null, "Node checks"), checkList(app, checks, known, answers.unobservedOn(name)),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
-        h("h2", null, `Instances (${instances.length})`),
+        h("h2", null, `Instances${access.hidden ? " that you may see" : ""} (${instances.length})`),
         table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
-          wrapped(address(i.address || node.row.Address, i.port)), instanceCause(i) || (answers.isUnobserved(i) && "no agent probes it")])),
+          wrapped(endpoint(i.address || node.row.Address, i.port)), instanceCause(i) || (answers.isUnobserved(i) && "no agent probes it")])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }

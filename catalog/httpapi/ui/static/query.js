@@ -2,7 +2,8 @@
 
 import { get } from "./api.js";
 import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
-import { address, duration, rewordFlaky } from "./health.js";
+import { endpoint } from "./endpoint.js";
+import { duration, rewordFlaky } from "./health.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
 
@@ -75,7 +76,7 @@ function lookupDetails(app, n) {
     [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
       i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${rewordFlaky(c.Output)}`))),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
-    wrapped(i.Node), wrapped(address(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
+    wrapped(i.Node), wrapped(endpoint(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
   ]);
   return h("div", { class: "looked" },
     h("h3", null, n.Name), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],

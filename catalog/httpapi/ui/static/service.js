@@ -1,16 +1,19 @@
 // The page of one service: its instances, the checks of the selected one, and its timeline.
 
 import { Answers } from "./answers.js";
-import { get, path, noResults } from "./api.js";
+import { get, path, noResults, shownOf } from "./api.js";
 import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
 import { address, byUrgency, matches, statusOf, validInDNS } from "./health.js";
 import { datacenter } from "./datacenter.js";
+import { dnsNameLine } from "./dns-name.js";
+import { endpoint } from "./endpoint.js";
 import { maintenance } from "./maintenance.js";
 import { checkList, checkStates, tagCheckList } from "./checks.js";
 import { instanceName } from "./instance-name.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
 import { sourceOf, sourceText } from "./sources.js";
+import { sharedTagsLast } from "./tag-order.js";
 import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
 import { hotspotLine } from "./trouble.js";
@@ -24,6 +27,8 @@ export function servicePage(app, route) {
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
   let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map();
   let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
+  let sortTags = sharedTagsLast([]);
+  const dnsName = h("div");
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
     columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Address", class: "wide address" }, { title: "Tags", class: "wide instance-tags" }],
@@ -31,8 +36,8 @@ export function servicePage(app, route) {
       instanceName("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i),
       [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`),
         !i.note && answers.isUnobserved(i) && h("span", { class: "dim" }, " unprobed")],
-      address(i.at, i.port),
-      i.tags.length > 0 ? h("span", { title: i.tags.join(", ") }, tags(i.tags)) : "",
+      endpoint(i.at, i.port),
+      i.tags.length > 0 ? h("span", { title: i.tags.join(", ") }, tags(sortTags(i.tags))) : "",
     ],
   });
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
@@ -46,14 +51,19 @@ export function servicePage(app, route) {
   function show() {
     const service = answers.of(app.catalog.services().get(name.toLowerCase()));
     rows = (service?.instances ?? []).map((i) => ({ ...i, name: `${i.node} ${i.id}` })).sort(byUrgency);
+    sortTags = sharedTagsLast(rows);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing" || i.note) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
-    tools.setCount(`${wanted.length} of ${rows.length} instances`);
+    tools.setCount(shownOf(wanted.length, rows.length, "instances"));
     list.set(wanted);
     redraw(hotspot, hotspotLine(app, rows));
     timeline.filter(tools.words, tools.failing);
     showChosen();
+  }
+
+  function showName(fullName) {
+    if (!dnsName.firstChild && validInDNS(name)) dnsName.append(dnsNameLine(fullName));
   }
 
   function showChosen() {
@@ -70,7 +80,7 @@ export function servicePage(app, route) {
     drawn = fingerprint;
     redraw(pane,
       h("h2", null, badge(chosen.status), " ", chosen.id),
-      facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
+      facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", endpoint(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
       checkList(app, checks, known, unobserved),
@@ -100,6 +110,8 @@ export function servicePage(app, route) {
     const asks = !datacenter && validInDNS(name) && rows.length <= maxExplained && rows.length > 0;
     // DNS may be off, or the token may not read all instances. "What does DNS answer?" then shows the error.
     const e = asks ? await get(`/v1/dns/explain?${question(app, name)}`).catch(() => null) : null;
+    if (e) showName(e.Name); // also for a token that may not read the agent's domain
+
     const considered = e?.Names[0]?.Considered ?? [];
     const before = JSON.stringify([...tagChecks]);
     tagChecks = new Map(considered.filter((i) => i.TagChecks).map((i) => [`${i.Node}/${i.ID}`, i.TagChecks]));
@@ -117,11 +129,15 @@ export function servicePage(app, route) {
     if (tagChecks.has(shown)) explain();
   }, refreshMs);
 
+  app.self().then(({ DebugConfig }) => {
+    if (DebugConfig?.DNSDomain) showName([name, "service", datacenter, DebugConfig.DNSDomain].filter(Boolean).join("."));
+  }, () => {}); // app.js reports that failure
+
   show();
   explain();
   return {
     title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); answers.close(); },
-    element: h("section", { class: "stack" }, heading, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
+    element: h("section", { class: "stack" }, heading, dnsName, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
       show();

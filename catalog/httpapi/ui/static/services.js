@@ -1,6 +1,7 @@
 // The list of services.
 
 import { Answers } from "./answers.js";
+import { shownOf } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, h, redraw, tags } from "./dom.js";
 import { firstService } from "./first.js";
@@ -34,7 +35,7 @@ export function servicesPage(app, route) {
     const unanswered = all.filter((s) => healthyOf(s.shares ?? s.counts) === 0);
     const down = unanswered.filter((s) => s.status === "critical").length;
     const held = unanswered.length - down;
-    const counts = [`${wanted.length} of ${all.length} services`, down && `${down} without a healthy instance`, held && `${held} in maintenance`];
+    const counts = [shownOf(wanted.length, all.length, "services"), down && `${down} without a healthy instance`, held && `${held} in maintenance`];
     tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
   }

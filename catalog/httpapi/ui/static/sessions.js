@@ -1,6 +1,6 @@
 // Sessions, and the locks they hold.
 
-import { access, find, follow, get, path, write } from "./api.js";
+import { access, find, follow, get, noResults, path, shownOf, write } from "./api.js";
 import { confirm, h, notice, redraw, table } from "./dom.js";
 import { matches } from "./health.js";
 import { List } from "./list.js";
@@ -30,7 +30,7 @@ export function sessionsPage(app, route) {
   function show() {
     if (!sessions) return;
     const wanted = sessions.filter((s) => matches(tools.words, [s.ID, s.Name, s.Node])).sort((a, b) => (b.ID === marked) - (a.ID === marked));
-    tools.setCount(`${wanted.length} of ${sessions.length} sessions`);
+    tools.setCount(shownOf(wanted.length, sessions.length, "sessions"));
     list.set(wanted);
   }
   async function loadPermissions() {
@@ -65,7 +65,7 @@ function lockFinder(app) {
       const keys = await find(`/v1/kv/${under}?keys`) ?? [];
       if (keys.length > maxKeys && !requested) return redraw(body, h("p", { class: "empty" }, `There are ${keys.length} keys. Enter a prefix to search.`));
       const held = keys.length ? (await get(`/v1/kv/${under}?recurse`)).filter((k) => k.Session) : [];
-      redraw(body, held.length === 0 ? h("p", { class: "empty" }, "No key is locked.") : table("Locked keys", ["Key", "Held by"], held.slice(0, 500).map((k) => [
+      redraw(body, held.length === 0 ? h("p", { class: "empty" }, noResults("No key is locked.")) : table("Locked keys", ["Key", "Held by"], held.slice(0, 500).map((k) => [
         h("a", { href: app.key(k.Key) }, k.Key), h("a", { href: app.link("sessions", k.Session) }, k.Session)])));
     } catch (error) { app.showError("locks", error); }
   }

@@ -112,7 +112,7 @@ export class Timeline {
     this.body.hidden = false;
     this.#axis.replaceChildren(...[from, (from + to) / 2, to].map((at) => h("span", null, clock(at))));
     this.list.set(rows.filter((r) => (!this.#failing || troubleOf(r).length > 0) && matches(this.#words, [r.id, r.node])));
-    this.#events.set(history.Events, this.#words, this.#words ? "No event matches." : noResults("No events in this range."));
+    this.#events.set(history.Events, this.#words, noResults(this.#words ? "No event matches." : "No events in this range."));
   }
 
   #say(look, text) {
