@@ -55,7 +55,8 @@ func (s *commandSet) makeContainerPlan(c *cli.Context) (*hostdns.Host, *hostdns.
 	case len(d.remote) > 0:
 		return nil, nil, errors.New("the agent runs on another machine, and containers need one on their own host")
 	case d.defaulted && h.Live():
-		return nil, nil, errors.New("no agent answers: start it first, because containers will need it for every name")
+		return nil, nil, errors.New("no agent answers: start it first, because containers will need it for every name. " +
+			"If it has another address, set -http-addr")
 	case d.DNSPort < 0:
 		return nil, nil, errors.New("the agent has no DNS: set ports.dns")
 	}

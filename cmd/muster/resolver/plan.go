@@ -70,6 +70,9 @@ func (s *commandSet) makePlan(c *cli.Context) (*hostdns.Host, *hostPlan, error) 
 	if _, gone := errors.AsType[*client.UnreachableError](anchorsErr); anchorsErr != nil && !gone && p.Refused == "" {
 		p.Notes = append(p.Notes, fmt.Sprintf("no trust anchors are written, because the agent did not report whether muster signs the zones: %v", anchorsErr))
 	}
+	if settings.defaulted && h.Live() {
+		s.Warnf("no agent answers, so its defaults apply. If it has another address, set -http-addr or MUSTER_HTTP_ADDR")
+	}
 	return h, &hostPlan{p, settings.from, settings.defaulted, anchorsErr}, nil
 }
 
