@@ -201,7 +201,7 @@ func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 		}
 	}
 	if c.located && !c.refusesToken() {
-		return fail("see the agent's log, or pass that address to -http-addr with the token and the TLS flags that it needs",
+		return fail("check with `sudo ss -ltnp` that it is the agent. If so, see its log, or use -http-addr and the TLS flags",
 			"a program listens at %s, as the config files say, but doctor cannot ask it: %v", c.Agent.Addr(), c.agentErr)
 	}
 	return evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -47,11 +49,33 @@ func checkPorts(_ context.Context, c *agentInfo) []Finding {
 		return evaluateServedPorts(wanted, all)
 	}
 
+	if c.located || c.refusesToken() {
+		return evaluateUnaskedPorts(wanted, all)
+	}
+	return evaluateFreePorts(wanted, all)
+}
+
+// evaluateUnaskedPorts is for an agent that may run, although doctor cannot ask it. Only a holder that is seen to be
+// another program is a conflict then.
+func evaluateUnaskedPorts(wanted []port, all []hostdns.Listener) []Finding {
+	others := slices.DeleteFunc(slices.Clone(all), mayBeAgent)
+	if found := evaluateFreePorts(wanted, others); found[0].Level == Fail {
+		return found
+	}
+
 	found := evaluateFreePorts(wanted, all)
-	if mayRun := c.located || c.refusesToken(); mayRun && found[0].Level == Fail {
+	if found[0].Level == Fail {
 		return skip("%s, and may be the agent", found[0].Text)
 	}
 	return found
+}
+
+// mayBeAgent also knows the agent by this program's name, which the kernel cuts short.
+func mayBeAgent(l hostdns.Listener) bool {
+	if l.PID == 0 || l.Program == "muster" || l.Program == systemd {
+		return true
+	}
+	return strings.HasPrefix(filepath.Base(os.Args[0]), l.Program)
 }
 
 // ports lists the configured addresses that have a fixed port.

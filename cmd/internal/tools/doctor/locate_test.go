@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"testing"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/tools/hostdns"
 )
 
 // absentAgent returns a client for an address where nothing listens.
@@ -72,5 +74,16 @@ func TestOnlyAddressesOfThisHostAreTried(t *testing.T) {
 	want := []string{"http://127.0.0.2:2", "http://127.0.0.1:3", "unix:///run/m"}
 	if !slices.Equal(got, want) {
 		t.Errorf("doctor tries %q, want %q", got, want)
+	}
+}
+
+func TestAnotherProgramAtTheAgentsAddressIsAConflict(t *testing.T) {
+	at := netip.MustParseAddrPort("10.0.0.1:8500")
+
+	for program, want := range map[string]Level{"muster": Skip, "python3": Fail} {
+		holder := hostdns.Listener{Protocol: "tcp", Addr: at, PID: 7, Program: program}
+		if got := evaluateUnaskedPorts([]port{{"ports.http", "tcp", at}}, []hostdns.Listener{holder}); got[0].Level != want {
+			t.Errorf("%s holds the port: got %v, want %v", program, got, want)
+		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-"muster/catalog/stats"
+	"muster/catalog/stats"
 )
 
 // checkProbes reports the checks that learn nothing of their instance, and the fast checks that are slow or flaky, or that
