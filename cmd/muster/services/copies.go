@@ -40,10 +40,10 @@ func copyWarnings(service string, leaving, others []*api.ExplainedInstance) []st
 	return warnings
 }
 
-// endpointOf returns an instance's first address with its port, or "" if it has no address.
+// endpointOf returns an instance's first address with its port, or "" if it has none that other nodes could share.
 func endpointOf(c *api.ExplainedInstance) string {
 	switch {
-	case len(c.Addresses) == 0:
+	case len(c.Addresses) == 0, net.ParseIP(c.Addresses[0]).IsLoopback():
 		return ""
 	case c.Port == 0:
 		return c.Addresses[0]

@@ -3,6 +3,8 @@ package services
 import (
 	"fmt"
 	"testing"
+
+	"muster/catalog/api"
 )
 
 func TestMaintenanceWarnsOfCopies(t *testing.T) {
@@ -38,5 +40,15 @@ func TestMaintenanceWarnsOfCopies(t *testing.T) {
 				expectChange(t, responses, command+" -service a", row.want, true)
 			}
 		})
+	}
+}
+
+func TestLoopbackOfAnotherNodeIsNoCopy(t *testing.T) {
+	on := func(node string) []*api.ExplainedInstance {
+		return []*api.ExplainedInstance{{Node: node, Addresses: []string{"127.0.0.1"}, Port: 6379, In: true, Verdict: "answered"}}
+	}
+
+	if got := copyWarnings("cache", on("n1"), on("n2")); got != nil {
+		t.Errorf("got the warnings %q", got)
 	}
 }
