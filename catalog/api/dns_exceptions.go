@@ -7,7 +7,7 @@ type DNSExceptions struct {
 	Failure   string `json:",omitempty"`
 	Instances []InstanceException
 	Tags      []TagException
-	// Unobserved are the checks whose status is old, because certainly nobody probes them.
+	// Unobserved are the first 500 checks whose status is old, because certainly nobody probes them.
 	Unobserved []UnobservedCheck `json:",omitempty"`
 }
 

@@ -37,5 +37,10 @@ func (h *handlers) exceptions(r *endpoint.Request) (endpoint.Response, error) {
 		}
 		return cmp.Or(r.Check(acl.Service, acl.Read, c.Service), r.Check(acl.Node, acl.Read, c.Node))
 	})
+
+	// The UI asks every two seconds. Such checks usually share their cause, and the metric counts all.
+	const maxUnobserved = 500
+	all.Unobserved = all.Unobserved[:min(len(all.Unobserved), maxUnobserved)]
+
 	return endpoint.JSON(all), nil
 }
