@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/decode"
+	"muster/cmd/internal/terminal"
 )
 
 // The directories of the packaged agent.
@@ -119,5 +120,5 @@ func (a account) deniedFiles(path string) (denied []string, err error) {
 }
 
 func (a account) advice(path string) string {
-	return fmt.Sprintf("the agent's user %s cannot read it: chgrp %s %s && chmod g+rX %[3]s", a.name, a.group, ShellWord(path))
+	return fmt.Sprintf("the agent's user %s cannot read it: chgrp %s %s && chmod g+rX %[3]s", a.name, a.group, terminal.ShellWord(path))
 }

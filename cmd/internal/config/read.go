@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"muster/catalog/pkg/decode"
+	"muster/cmd/internal/terminal"
 )
 
 // maxConfigBytes limits the size of a config file.
@@ -128,17 +128,7 @@ func permissionHint(path string) string {
 	if err != nil || os.Geteuid() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; run this command with sudo. Only if the agent itself runs with the group %s, do this as root: chgrp %[1]s %s && chmod g+r %s", group.Name, ShellWord(path), ShellWord(path))
-}
-
-// ShellWord quotes a path for a shell if necessary.
-func ShellWord(path string) string {
-	if !strings.ContainsFunc(path, func(r rune) bool {
-		return !(r == '/' || r == '.' || r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r))
-	}) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return fmt.Sprintf("; run this command with sudo. Only if the agent itself runs with the group %s, do this as root: chgrp %[1]s %s && chmod g+r %s", group.Name, terminal.ShellWord(path), terminal.ShellWord(path))
 }
 
 // withoutPath returns the text of a file error without the operation and path.

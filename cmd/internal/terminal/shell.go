@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var plainWord = regexp.MustCompile(`^[\w][\w.=/:-]*$`)
+var plainWord = regexp.MustCompile(`^[\w./][\w.=/:-]*$`)
 
 // ShellWord quotes a text if it needs that, for a command that the user may paste into a shell.
 func ShellWord(text string) string {

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"muster/catalog/enrolment"
-	"muster/cmd/internal/config"
+	"muster/cmd/internal/terminal"
 )
 
 // The two invitations of init look alike, so people paste the wrong one. The host cannot tell whether the mistake is
@@ -26,7 +26,7 @@ func (h *host) warnOfOtherRole(w io.Writer, invited enrolment.Role) {
 	case invited == roleOf(h.earlier.Server):
 	case invited == enrolment.Server:
 		fmt.Fprintf(w, "Warning: the invitation is for a server. To make this client one, enroll it with "+
-			"`muster invite create -role server -node %s`.\n", config.ShellWord(h.before.NodeName))
+			"`muster invite create -role server -node %s`.\n", terminal.ShellWord(h.before.NodeName))
 	default:
 		fmt.Fprintf(w, "Warning: the invitation is for a client.\n%s\n", h.adviceForServer())
 	}
@@ -56,11 +56,11 @@ func (h *host) stepsToClient() []string {
 		steps = append(steps, "Here, while the agent runs: sudo muster leave")
 	}
 	if enrolled {
-		steps = append(steps, "On the first server: sudo muster host revoke "+config.ShellWord(h.before.NodeName))
+		steps = append(steps, "On the first server: sudo muster host revoke "+terminal.ShellWord(h.before.NodeName))
 	}
 	if hasRun || enrolled {
 		steps = append(steps, fmt.Sprintf("Here, as root, once the agent has stopped: mkdir -m 700 %[2]s && mv %[1]s/* %[2]s",
-			config.ShellWord(h.data.Name()), config.ShellWord(h.data.Name()+".server")))
+			terminal.ShellWord(h.data.Name()), terminal.ShellWord(h.data.Name()+".server")))
 	}
 	if h.before.Server {
 		steps = append(steps, fmt.Sprintf(`Remove "server" and the other settings of servers from your files in %s.`, h.conf.Name()))
