@@ -3,6 +3,7 @@ package probes
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,15 @@ import (
 // testCatalog is a catalog that tests write to directly.
 type testCatalog struct {
 	*state.State
-	index uint64
+	index      uint64
+	leaderLost atomic.Pointer[time.Time]
+}
+
+func (w *testCatalog) age() time.Duration {
+	if since := w.leaderLost.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 func (w *testCatalog) apply(t *testing.T, commands ...command.Command) {

@@ -41,6 +41,8 @@ type check struct {
 
 	// unprobed is nil unless the last probe was inconclusive or turned away. Only the probing goroutine writes it.
 	unprobed atomic.Pointer[catalog.Unprobed]
+	// replicas are those of its service when a database began to turn it away. The probing goroutine owns it.
+	replicas map[server]bool
 
 	// mu is held during each report, so reports keep their order and none follows stop.
 	mu           sync.Mutex
@@ -182,6 +184,7 @@ func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time)
 func (c *check) report(reply catalog.Status, output string, seen time.Time) error {
 	res := health.Result{Status: c.state.status, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
 	res.Probe = c.lastProbe
+	res.TurnedAway = c.isTurnedAway()
 	res.LateCause = c.lateCause()
 
 	switch {

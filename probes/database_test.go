@@ -45,12 +45,18 @@ func redisCheck(id, role string, interval time.Duration) catalog.CheckDefinition
 }
 
 // playDatabase runs a check for a minute, and returns the changes of its state, as in "passing slow".
-func playDatabase(t *testing.T, w *testCatalog, def catalog.CheckDefinition, script string) (changes string, r *Runner) {
+func playDatabase(t *testing.T, w *testCatalog, def catalog.CheckDefinition, script string, meanwhile ...func()) (changes string, r *Runner) {
 	o := &recorder{}
-	r = newRunner(t, o, w.State, nil)
+	r = newRunner(t, o, w.State, func(cfg *Config) { cfg.StateAge = w.age })
 	r.kinds[catalog.KindRedis] = periodic(databaseTimeout, stateless(databaseProbe("Redis", scriptedDatabase(script))))
 	r.Reconcile([]catalog.CheckDefinition{def}, nil)
-	advance(time.Minute)
+
+	advance(30 * time.Second)
+	for _, event := range meanwhile {
+		event()
+		advance(2 * time.Second)
+	}
+	advance(30 * time.Second)
 
 	for _, report := range o.take() {
 		now := string(report.status)
@@ -93,60 +99,88 @@ func TestAHealthCheckThatIsTurnedAway(t *testing.T) {
 	}
 }
 
-func TestARoleThatIsTurnedAway(t *testing.T) {
-	type history = []command.Command
-	reports := func(node string, rule catalog.TagRule) *command.Register {
+// roleEvent does a word of a story, such as "n2-claims", with the tag "role" of the service db.
+func roleEvent(t *testing.T, w *testCatalog, word string, exclusive bool) {
+	node, event, _ := strings.Cut(word, "-")
+	reports := func(rule catalog.TagRule, status catalog.Status) {
 		rule.Tag = "role"
-		instance := &catalog.Instance{ID: "db", Name: "db", TagRules: []catalog.TagRule{rule}}
-		return &command.Register{Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Instance: instance}
+		rule.Exclusive = exclusive
+		w.apply(t, &command.Register{
+			Node: catalog.Node{Name: node}, SkipNodeUpdate: true,
+			Instance: &catalog.Instance{ID: "db", Name: "db", TagRules: []catalog.TagRule{rule}},
+			Checks:   []*catalog.Check{{ID: "db", Name: "db", ServiceID: "db", Status: status}},
+		})
 	}
-	claims := func(node string) history { return history{reports(node, catalog.TagRule{Exclusive: true})} }
-	shares := func(node string) history { return history{reports(node, catalog.TagRule{})} }
-	promoted := func(node string, exclusive bool) history {
-		return history{
-			reports(node, catalog.TagRule{Exclusive: exclusive, Failing: true}),
-			reports(node, catalog.TagRule{Exclusive: exclusive, Promoted: true}),
-		}
-	}
-	leaves := history{&command.Deregister{Node: "n2"}}
-	tag := catalog.TagCheckID("db", "role")
 
-	// The check runs on n1.
-	for name, c := range map[string]struct {
-		id, role string
-		history  []history
-		keeps    bool
-	}{
-		"the only claim":                 {tag, "primary", []history{claims("n1")}, true},
-		"a former primary claims it too": {tag, "primary", []history{claims("n1"), claims("n2")}, true},
-		"it was promoted itself":         {tag, "primary", []history{promoted("n1", true)}, true},
-		"a replica is promoted":          {tag, "primary", []history{claims("n1"), promoted("n2", true)}, false},
-		"it is not the holder":           {tag, "primary", []history{claims("n2"), claims("n1")}, false},
-		"its row is lost":                {tag, "primary", nil, false},
+	map[string]func(){
+		"claims":   func() { reports(catalog.TagRule{}, catalog.Passing) },
+		"denies":   func() { reports(catalog.TagRule{Failing: true}, catalog.Passing) },
+		"promoted": func() { reports(catalog.TagRule{Promoted: true}, catalog.Passing) },
+		"dead":     func() { reports(catalog.TagRule{Failing: true, Down: true}, catalog.Critical) },
+		"lost":     func() { w.leaderLost.Store(new(time.Now())) },
+		"found":    func() { w.leaderLost.Store(nil) },
+	}[event]()
+}
 
-		"a shared tag, and a promotion":        {tag, "primary", []history{shares("n1"), promoted("n2", false)}, false},
-		"a shared tag, and an older promotion": {tag, "primary", []history{promoted("n2", false), shares("n1")}, true},
-		"another becomes a replica too":        {tag, "replica", []history{shares("n1"), promoted("n2", false)}, true},
+func TestARoleThatIsTurnedAway(t *testing.T) {
+	const keeps, yields = "passing", "passing critical"
 
-		"health, and a second primary": {"db", "primary", []history{shares("n1"), shares("n2")}, false},
-		"health, and no other":         {"db", "primary", []history{shares("n1"), shares("n2"), leaves}, true},
+	// The check runs on n1. Its database is full from the "|" on.
+	for name, c := range map[string]struct{ check, story, want string }{
+		"the replica stays one":            {"exclusive primary", "n1-claims n2-denies |", keeps},
+		"it dies":                          {"exclusive primary", "n1-claims n2-denies | n2-dead", keeps},
+		"it is promoted":                   {"exclusive primary", "n1-claims n2-denies | n2-promoted", yields},
+		"it is promoted by a restart":      {"exclusive primary", "n1-claims n2-denies | n2-dead n2-claims", yields},
+		"it is promoted before the fence":  {"exclusive primary", "n1-claims n2-denies n2-promoted |", yields},
+		"a former primary claims the role": {"exclusive primary", "n1-claims n2-claims |", keeps},
+		"a former primary boots":           {"exclusive primary", "n1-claims n2-dead | n2-denies n2-claims", keeps},
+		"n1 was promoted itself":           {"exclusive primary", "n1-denies n1-promoted |", keeps},
+		"n1 is not the holder":             {"exclusive primary", "n2-claims n1-claims |", yields},
+		"its row is lost":                  {"exclusive primary", "|", yields},
+		"an election":                      {"exclusive primary", "n1-claims | leader-lost leader-found", keeps},
+		"no servers":                       {"exclusive primary", "n1-claims | leader-lost", yields},
+
+		"a shared tag, and a promotion":        {"shared primary", "n1-claims n2-denies | n2-promoted", yields},
+		"a shared tag, and an older promotion": {"shared primary", "n2-denies n2-promoted n1-claims |", keeps},
+		"another becomes a replica too":        {"shared replica", "n1-claims n2-denies | n2-promoted leader-lost", keeps},
+
+		"health, and a second primary": {"health primary", "n1-claims n2-dead | n2-claims", yields},
+		"health, and no other":         {"health primary", "n1-claims n2-dead |", keeps},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newTestCatalog(t)
-			w.apply(t, &command.SetLevel{Level: catalog.Level})
-			for _, commands := range c.history {
-				w.apply(t, commands...)
+			kind, role, _ := strings.Cut(c.check, " ")
+			def := redisCheck(catalog.TagCheckID("db", "role"), role, time.Second)
+			if kind == "health" {
+				def.ID = "db"
 			}
 
-			want := "passing critical"
-			if c.keeps {
-				want = "passing"
+			w := newTestCatalog(t)
+			w.apply(t, &command.SetLevel{Level: catalog.Level})
+			before, after, _ := strings.Cut(c.story, "|")
+			for word := range strings.FieldsSeq(before) {
+				roleEvent(t, w, word, kind == "exclusive")
 			}
-			if got, _ := playDatabase(t, w, redisCheck(c.id, c.role, time.Second), c.role+" full"); got != want {
-				t.Errorf("%s: got %s, want %s", name, got, want)
+			var meanwhile []func()
+			for word := range strings.FieldsSeq(after) {
+				meanwhile = append(meanwhile, func() { roleEvent(t, w, word, kind == "exclusive") })
+			}
+
+			if got, _ := playDatabase(t, w, def, role+" full", meanwhile...); got != c.want {
+				t.Errorf("%s: got %s, want %s", name, got, c.want)
 			}
 		})
 	}
+}
+
+func TestAStatusThatNoLoginHasEarnedIsNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		def := redisCheck("db", "", 0)
+		def.Status = catalog.Passing // as after an edit of the address
+
+		if got, _ := playDatabase(t, newTestCatalog(t), def, "full"); got != "critical" {
+			t.Errorf("got %s, want critical", got)
+		}
+	})
 }
 
 func TestOnlyTheOtherRoleDeniesARole(t *testing.T) {

@@ -50,6 +50,8 @@ type Config struct {
 	// Current is closed once State no longer holds data from before the agent started. Aliases wait for it. Nil
 	// means that State is always current.
 	Current <-chan struct{}
+	// StateAge returns the time since State was last known to be current. Nil means 0.
+	StateAge func() time.Duration
 	// Node is the name of this agent's node, and the default target of aliases.
 	Node string
 	// MaxInitialDelay limits the random delay before a check's first probe. The interval also limits it. 0 means 500

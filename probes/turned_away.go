@@ -1,20 +1,15 @@
 package probes
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/state"
 )
 
 // A database that is full, or refuses the check's login, turns the probe away. Its callers often still work, because
 // they have pooled connections and other accounts. If that were a failure, a full primary would lose its name, and a
-// password that changes before its file would empty all names. So the check keeps its status.
-//
-// But a role must not be kept against better evidence. Operators fence a primary by refusing logins, or give up on a
-// full one, and promote a replica. If the name stayed, writes would go to the old primary, and be lost.
+// password that changes before its file would empty all names. So the check keeps the status that it has earned.
+// kept_role.go says for how long that holds for a role.
 
 // judgeTurnedAway returns what the result of a probe that was turned away counts as: a failure, or still nothing.
 func (c *check) judgeTurnedAway(res Result) Result {
@@ -23,10 +18,11 @@ func (c *check) judgeTurnedAway(res Result) Result {
 
 	switch {
 	case v.status != catalog.Critical:
-		if !c.mustYieldRole() {
+		why := c.whyNotKept()
+		if why == "" {
 			return res
 		}
-		res.Output += "\n(this counts as a failure, because another instance may have the role now)"
+		res.Output += "\n(this counts as a failure, because " + why + ")"
 	case isTag && !v.unconfirmed():
 		// A failure would erase the replica's last denial, and its promotion would then look like a restart.
 		return res
@@ -35,6 +31,24 @@ func (c *check) judgeTurnedAway(res Result) Result {
 	res.Status = catalog.Critical
 	res.Unanswered = isTag
 	return res
+}
+
+// whyNotKept returns why a healthy check that is turned away must fail, or "".
+func (c *check) whyNotKept() string {
+	c.mu.Lock()
+	hasLoggedIn := c.succeeded
+	lastResult := c.lastProbe.Result
+	c.mu.Unlock()
+
+	switch {
+	case !hasLoggedIn: // its status is from before an edit, and may be that of another server
+		return "the check has not passed with these settings"
+	case !catalog.IsTagCheck(c.def.ID) && c.def.Database().Role == "":
+		return ""
+	case lastResult != catalog.Passing: // the role may have changed while the agent was down
+		return "the agent has not seen the role since its start or its last failure"
+	}
+	return c.whyRoleYields()
 }
 
 // reportTurnedAway reports the status that a health check keeps, so that all hosts see the cause. A fast check that is
@@ -57,69 +71,4 @@ func (c *check) reportTurnedAway(res Result, isRepeated bool) {
 
 	c.output = res.Output
 	c.reportOrLog("", c.output, now)
-}
-
-// mustYieldRole reports whether the catalog speaks against the role that a check has last seen.
-func (c *check) mustYieldRole() bool {
-	if !c.runner.hasCurrentState() {
-		return false
-	}
-
-	snap := c.runner.cfg.State.Snapshot()
-	own := snap.Instance(c.runner.cfg.Node, c.def.ServiceID)
-	asksPrimary := c.def.Database().Role == catalog.RolePrimary
-
-	if !catalog.IsTagCheck(c.def.ID) {
-		return asksPrimary && own != nil && hasHealthyRival(snap, own)
-	}
-	if own == nil {
-		return true // the next registration would bring an old claim
-	}
-
-	at := slices.IndexFunc(own.TagRules, func(r catalog.TagRule) bool { return catalog.TagCheckID(own.ID, r.Tag) == c.def.ID })
-	if at < 0 {
-		return true
-	}
-
-	rule := own.TagRules[at]
-	switch {
-	case rule.Exclusive && !own.HasTag(rule.Tag):
-		return true // the old claim could win the tag later
-	case rule.Exclusive, asksPrimary:
-		return hasPromotedRival(snap, own, rule)
-	}
-	return false
-}
-
-// hasPromotedRival reports whether another instance was promoted since own got the tag of a rule. A mere claim is not
-// enough, because it may be that of a former primary.
-func hasPromotedRival(snap *state.Snapshot, own *catalog.Instance, rule catalog.TagRule) bool {
-	held := cmp.Or(rule.HeldIndex, rule.ClaimIndex)
-
-	return slices.ContainsFunc(snap.InstancesOf(own.Name), func(other *catalog.Instance) bool {
-		claim := other.TagRule(rule.Tag)
-		return claim.Promoted && claim.ClaimIndex > held && isRival(own, other)
-	})
-}
-
-// hasHealthyRival is for a service whose health check asks for the primary. Another healthy instance is a primary too.
-func hasHealthyRival(snap *state.Snapshot, own *catalog.Instance) bool {
-	return slices.ContainsFunc(snap.Entries(own.Name), func(e catalog.Entry) bool {
-		return catalog.Worst(e.Checks).Healthy() && isRival(own, e.Instance)
-	})
-}
-
-// isRival reports whether two instances are different servers. Several agents may register one that has no agent.
-func isRival(own, other *catalog.Instance) bool {
-	return own.Port != other.Port || cmp.Or(own.Address, own.Node) != cmp.Or(other.Address, other.Node)
-}
-
-// hasCurrentState reports whether Config.Current is closed.
-func (r *Runner) hasCurrentState() bool {
-	select {
-	case <-r.cfg.Current:
-		return true
-	default:
-		return r.cfg.Current == nil
-	}
 }

@@ -98,7 +98,9 @@ func TestStrayChecks(t *testing.T) {
 	tcp := func(target string) catalog.CheckDefinition {
 		return catalog.CheckDefinition{TCP: target, Interval: time.Second}
 	}
-	script := catalog.CheckDefinition{Args: []string{"psql"}, Interval: time.Second}
+	script := func(host string) catalog.CheckDefinition {
+		return catalog.CheckDefinition{Args: []string{"psql", "-h", host}, Interval: time.Second}
+	}
 
 	for name, c := range map[string]struct {
 		checks checks
@@ -108,7 +110,7 @@ func TestStrayChecks(t *testing.T) {
 		"the other's health port":  {checks{{HTTP: "http://10.0.0.2:9000/health"}}, "10.0.0.2:9000"},
 		"the other's name":         {checks{tcp("DB2:80")}, "db2:80"},
 		"an instance on this host": {checks{tcp("localhost:81")}, "10.0.0.1:81"},
-		"beside a script":          {checks{script, tcp("10.0.0.2:80")}, "10.0.0.2:80"},
+		"beside a copied script":   {checks{script("10.0.0.2"), tcp("10.0.0.2:80")}, "10.0.0.2:80"},
 
 		"no check":            {},
 		"its own address":     {checks: checks{tcp("10.0.0.1:80")}},
@@ -116,6 +118,7 @@ func TestStrayChecks(t *testing.T) {
 		"another service":     {checks: checks{tcp("10.0.0.3:80")}},
 		"a peer and itself":   {checks: checks{tcp("10.0.0.2:80"), tcp("{self}")}},
 		"a peer and loopback": {checks: checks{tcp("10.0.0.2:80"), tcp("127.0.0.1:9000")}},
+		"a peer and a script": {checks: checks{tcp("10.0.0.2:80"), script("localhost")}},
 		"a peer and a TTL":    {checks: checks{tcp("10.0.0.2:80"), {TTL: time.Minute}}},
 	} {
 		s := open(t, "")

@@ -46,12 +46,13 @@ func (s *Store) StrayChecks(snap *state.Snapshot, service string) map[string]str
 }
 
 // writtenTargets returns what the network checks of an instance probe. It returns nil if any check judges the instance
-// itself. A script counts as neither, because it may have a copied address too.
+// itself. A script is taken to do so, unless it names one of those targets.
 func (s *Store) writtenTargets(serviceID string, node *catalog.Node) []place {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	var targets []place
+	var scripts []string
 	for _, row := range s.checksOf(serviceID) {
 		def := &s.states[row.ID].check.def
 		host, port, isWritten := def.Destination()
@@ -59,7 +60,15 @@ func (s *Store) writtenTargets(serviceID string, node *catalog.Node) []place {
 		switch kind := def.Kind(); {
 		case isWritten:
 			targets = append(targets, placeOf(host, port, node))
+		case kind == catalog.KindScript:
+			scripts = append(scripts, strings.Join(def.Args, " "))
 		case def.FollowsService(), kind == catalog.KindTTL, kind == catalog.KindOSService, kind == catalog.KindContainer:
+			return nil
+		}
+	}
+
+	for _, script := range scripts {
+		if !slices.ContainsFunc(targets, func(t place) bool { return strings.Contains(script, t.host) }) {
 			return nil
 		}
 	}

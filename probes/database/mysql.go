@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"net"
 
 	"github.com/go-sql-driver/mysql"
@@ -34,11 +35,8 @@ func AskMySQL(ctx context.Context, conn net.Conn, l Login) (role string, err err
 		return "", err
 	}
 	session, err := connector.Connect(ctx)
-	if err != nil && ctx.Err() == nil {
-		return "", mysqlError(err, BrokenHandshake)
-	}
 	if err != nil {
-		return "", mysqlError(err, Silent)
+		return "", mysqlLoginError(ctx, err, l)
 	}
 	defer session.Close()
 
@@ -67,6 +65,18 @@ func mysqlRole(ctx context.Context, session driver.ExecerContext) (string, error
 		return catalog.RolePrimary, nil
 	}
 	return catalog.RoleReplica, nil
+}
+
+func mysqlLoginError(ctx context.Context, err error, l Login) error {
+	accessDenied := &mysql.MySQLError{Number: 1045}
+
+	switch {
+	case ctx.Err() != nil:
+		return mysqlError(err, Silent)
+	case l.TLS == nil && errors.Is(err, accessDenied): // MariaDB says the same if it only lacks TLS
+		return &Error{TurnedAway, fmt.Errorf(`%w. If the server requires TLS, set "tls": true`, err)}
+	}
+	return mysqlError(err, BrokenHandshake)
 }
 
 // mysqlError classifies an error. otherwise is the class of one that is not the server's reply.

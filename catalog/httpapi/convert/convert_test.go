@@ -50,7 +50,7 @@ func TestPrintedDefinitionKeepsEverySetting(t *testing.T) {
 	notForObservers := []string{
 		"ID", "Name", "ServiceID", "Notes", "Token", "Status", "Foreign", "Told",
 		"OSService", "File", "MaxAge", "TTL", "Args", "AliasNode", "AliasService",
-		"TLSCAFile", "TLSCertFile", "TLSKeyFile", "Pid", "PidFile",
+		"TLSCAFile", "TLSCertFile", "TLSKeyFile", "Pid", "PidFile", "Postgres", "MySQL", "Redis",
 	}
 
 	for field := range reflect.TypeFor[catalog.CheckDefinition]().Fields() {

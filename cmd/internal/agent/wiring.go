@@ -156,8 +156,8 @@ func (a *Agent) build(cfg *config.Config) error {
 		Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
 		NewProber: func(report func(string, health.Result) error) local.Prober {
 			a.runner = probes.New(probes.Config{
-				Report: report,
-				State:  a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
+				Report: report, StateAge: a.node.Age,
+				State: a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
 				Beat: a.beat, OwnDelay: a.ownDelay,
 				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,

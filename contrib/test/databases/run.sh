@@ -135,6 +135,11 @@ step 'the checks block no shutdown'
 stop_database a
 is "${ip[b]}" readers
 
+step 'without servers, a primary that turns its check away gives up the name'
+kill -STOP "${pid[server]}"
+is NXDOMAIN response query b primary.db.service
+kill -CONT "${pid[server]}"
+
 step 'the password is nowhere'
 at a debug -duration 1s -interval 1s -output "$tmp/debug" >/dev/null
 tar -xOf debug.tar.gz >shown.txt
