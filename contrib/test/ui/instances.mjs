@@ -79,13 +79,13 @@ export const steps = {
 
   async "a service shows its DNS name, whole ports, and the tag that differs"({ view, agent, look }) {
     const shared = ["production", "frankfurt", "postgres-16", "backup-nightly", "team-payments"];
-    const nodes = [["pg1", "192.168.100.200", "primary"], ["pg2", "2001:db8:100:20::12", "replica"]];
+    const nodes = [["ledger1", "192.168.100.200", "primary"], ["ledger2", "2001:db8:100:20::12", "replica"]];
     for (const [Node, Address, role] of nodes) {
-      await agent.put("/v1/catalog/register", { Node, Address, Service: { Service: "pg", Port: 25432, Tags: [...shared, role] } });
+      await agent.put("/v1/catalog/register", { Node, Address, Service: { Service: "ledger", Port: 25432, Tags: [...shared, role] } });
     }
 
-    await visit(view, agent.base, "#/services/pg");
-    const table = view.getByRole("table", { name: "Instances of pg" });
+    await visit(view, agent.base, "#/services/ledger");
+    const table = view.getByRole("table", { name: "Instances of ledger" });
     const linesOf = (ports) => ports.map((port) => port.getClientRects().length);
 
     for (const width of [1920, 1280, 1024, 400]) {
@@ -99,7 +99,7 @@ export const steps = {
 
     await view.context().grantPermissions(["clipboard-read", "clipboard-write"]);
     await view.getByRole("button", { name: "Copy" }).click();
-    await eventually(async () => assert.equal(await view.evaluate("navigator.clipboard.readText()"), "pg.service.consul"));
+    await eventually(async () => assert.equal(await view.evaluate("navigator.clipboard.readText()"), "ledger.service.consul"));
 
     for (const [Node] of nodes) await agent.put("/v1/catalog/deregister", { Node });
   },

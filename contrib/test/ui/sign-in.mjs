@@ -87,6 +87,11 @@ export const steps = {
     }
     await look("sessions-hidden");
 
+    await view.goto(`${agent.base}/ui/#/services`);
+    await row(view, "web").waitFor();
+    await view.locator("#filter").fill("no-such-name");
+    await view.getByText("No service matches.").waitFor(); // the token sees all services
+
     await agent.put(`/v1/session/destroy/${ID}`);
   },
 
@@ -129,7 +134,7 @@ export const steps = {
 
     await withAnonymousRules(agent, 'service_prefix "" { policy = "read" } node_prefix "" { policy = "read" }', async () => {
       await visit(view, agent.base, "#/services");
-      await view.getByText("0 of 0 services").waitFor();
+      await view.getByRole("table", { name: "Services" }).waitFor();
     });
   },
 

@@ -18,6 +18,17 @@ export function setAccess(what, value) {
   access.dispatchEvent(new Event("change"));
 }
 
+// The catalog is loaded once for all pages. Hidden keys and sessions concern only the page that has asked for them.
+let hiddenOnAllPages = false;
+
+function noteHidden(path) {
+  hiddenOnAllPages ||= !/^\/v1\/(kv|session)\//.test(path);
+  setAccess("hidden", true);
+}
+
+// leavePage forgets what ACLs have hidden only from the last page.
+export function leavePage() { setAccess("hidden", hiddenOnAllPages); }
+
 // noResults returns the message for an empty result. text says that there is nothing, which holds only if ACLs hide nothing.
 export function noResults(text) {
   if (!access.hidden) return text;
@@ -51,7 +62,7 @@ export async function request(path, options, expected) {
     throw options?.signal?.aborted ? error : new Error("No answer from the agent.", { cause: error });
   });
   if (response.headers.get("X-Consul-Default-ACL-Policy") === "deny") setAccess("acl", true);
-  if (hides(response.headers, hasToken)) setAccess("hidden", true);
+  if (hides(response.headers, hasToken)) noteHidden(path);
   if (response.ok || response.status === expected) return response;
   const refused = new Refused(response.status, (await response.text()).slice(0, 300).trim());
   if (refused.byToken) setAccess("acl", true);

@@ -1,7 +1,7 @@
 // The application shell: routing, keyboard shortcuts, theme and connection state.
 
 import { aclPage } from "./acl.js";
-import { access, get, setAccess } from "./api.js";
+import { access, get, leavePage, setAccess } from "./api.js";
 import { Catalog } from "./catalog.js";
 import { clusterPage } from "./cluster.js";
 import { datacenter, datacenterMenu } from "./datacenter.js";
@@ -87,6 +87,7 @@ function show() {
   if (current?.unsaved?.() && !window.confirm("Your changes are not saved. Leave this page?")) return void history.replaceState(null, "", at);
   at = hash;
   current?.close();
+  leavePage();
   for (const topic of pageErrors) notice(topic, "");
   const route = routeOf(hash);
   const scroll = current?.list?.element.scrollTop, row = document.activeElement?.closest?.("tr[data-key]")?.dataset.key, before = main.dataset.place, place = `${route.page}/${route.page === "services" && route.parts.length ? route.parts[0] : ""}`;
