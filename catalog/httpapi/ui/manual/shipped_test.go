@@ -57,6 +57,10 @@ func TestRealQueriesFindTheirSection(t *testing.T) {
 		{"DeregisterCriticalServiceAfter", "reference/definitions.md#checks"},
 		{"load balancing", "use/lookups.md#spread-the-load"},
 		{"downgrade", "run/upgrades.md#roll-back"},
+		{"central DNS", "use/without-agent.md#connect-a-central-dns-server"},
+		{"delegate", "use/without-agent.md#delegate-the-domain-with-ns-records"},
+		{"forwarder", "use/without-agent.md#use-the-agents-as-forwarders"},
+		{"Windows", "use/without-agent.md#a-conditional-forwarder-in-windows-or-a-cloud"},
 		{"semaphore", "reference/commands.md#lock"},
 	}
 
