@@ -65,7 +65,9 @@ func TestIndexListsEveryPageOnce(t *testing.T) {
 	}
 	listed := map[string]int{"index.md": 1}
 	for _, m := range link.FindAllSubmatch(index, -1) {
-		listed[string(m[1])]++
+		if !strings.Contains(string(m[0]), "#") { // a link to a section is not an entry
+			listed[string(m[1])]++
+		}
 	}
 	for _, page := range manualPages(t) {
 		name := strings.TrimPrefix(page, manualDir)
