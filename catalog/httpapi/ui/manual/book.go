@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -60,9 +61,11 @@ func (b *book) addPage(files fs.FS, name string) error {
 		return nil
 	}
 
+	leadsToSection := func(l link) bool { return strings.Contains(l.Target, "#") }
 	for _, s := range p.sections[1:] {
-		if len(s.links) > 0 { // a section of plain text is no chapter
-			b.chapters = append(b.chapters, chapter{Title: s.Heading, Links: s.links})
+		pages := slices.DeleteFunc(slices.Clone(s.links), leadsToSection)
+		if len(pages) > 0 { // a section that lists no page is not a chapter
+			b.chapters = append(b.chapters, chapter{Title: s.Heading, Links: pages})
 		}
 	}
 	return nil

@@ -102,3 +102,18 @@ func TestDiagramsAreServed(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSidebarListsOnlyWholePages(t *testing.T) {
+	b, err := readBook(docs.Files)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range b.chapters {
+		for _, l := range c.Links {
+			if strings.Contains(l.Target, "#") {
+				t.Errorf("the chapter %q lists the section %s", c.Title, l.Target)
+			}
+		}
+	}
+}
