@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"runtime"
+	"time"
 
 	"muster/catalog/acl"
 	"muster/catalog/acl/auth"
@@ -156,7 +157,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
 		NewProber: func(report func(string, health.Result) error) local.Prober {
 			a.runner = probes.New(probes.Config{
-				Report: report, StateAge: a.node.Age,
+				Report: report, StateAge: func() time.Duration { return a.node.Age() },
 				State: a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
 				Beat: a.beat, OwnDelay: a.ownDelay,
