@@ -3,6 +3,7 @@
 # Usage: contrib/test/agentless/run.sh [MUSTER-BINARY]. Needs root.
 # shellcheck disable=SC2154 # site.sh sets them
 . "$(dirname "$0")/../lib.sh"
+require redis-server:redis-server
 setup "$@"
 . "$repo/contrib/test/agentless/site.sh"
 
@@ -58,6 +59,17 @@ kill -STOP "${pid[machine21]}"
 finds reports 10.0.0.22
 kill -CONT "${pid[machine21]}"
 finds reports "$both"
+
+step 'a database on one of them'
+spawn redis ip netns exec machine21 redis-server --protected-mode no --save '' --dir "$tmp"
+redis=$!
+for host in "${servers[@]}"; do
+  save "$host" cache <<<'{"service": {"name": "cache", "address": "10.0.0.21", "port": 6379, "check": {"redis": {}}}}'
+  muster "$host" reload
+done
+finds cache 10.0.0.21
+crash $redis
+is NXDOMAIN response dig @10.0.0.1 cache.service.consul
 
 step 'maintenance takes out one copy, and a hold all'
 await_match 30 'maint warns' '*10.0.0.21:8080 stays in DNS through server1, server3*' muster server2 maint -enable -service reports-a
