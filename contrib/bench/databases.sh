@@ -3,12 +3,13 @@
 # probes, and the server is asked. Each time is the median and the maximum of the rounds.
 # Usage: [PRODUCTS='postgres mariadb redis'] [ROUNDS=5] contrib/bench/databases.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../test/lib.sh"
+require python3:python3
 setup "$@"
 read -ra products <<<"${PRODUCTS:-postgres mariadb redis}"
 . "$repo/contrib/test/databases/rig.sh"
 
 rounds=${ROUNDS:-5}
-cpu_seconds=20
+cpu_seconds=50
 
 # The two checks watch the same server, as two services. Each has a partner, so that a slow instance can leave.
 declare -A heading=([postgres]=PostgreSQL [mariadb]='MySQL and MariaDB' [redis]=Redis)
@@ -44,17 +45,13 @@ ticks() { awk '{ sum += $14 + $15 + $16 + $17 } END { print sum }' "/proc/${pid[
 
 # measure FAULT SIGNAL: appends the milliseconds until each instance is out to the file NAME-FAULT.
 measure() {
-  local name started watchers=()
+  local name pids
   for name in native recipe; do await 60 "$name is in DNS" is_in $name; done
   sleep "$((3 + RANDOM % 5)).$((RANDOM % 10))" # any moment between two probes
 
-  started=$(now_ms)
-  if [ "$2" = TERM ]; then kill "${database[a]}"; else signal_database "$2" a; fi
-  for name in native recipe; do
-    { await 30 "$name leaves" exits 1 is_in $name && echo $(($(now_ms) - started)) >>"$name-$1"; } &
-    watchers+=($!)
-  done
-  for name in "${watchers[@]}"; do wait "$name" 2>/dev/null; done
+  pids=$(processes_of a)
+  [ "$2" != TERM ] || pids=${database[a]}
+  python3 -B "$repo/contrib/bench/until_out.py" "${ip[server]}" "${ip[a]}" "$1" "$2" native recipe <<<"$pids"
 }
 
 cpu >/dev/null # the first seconds of both programs cost more
@@ -83,4 +80,4 @@ seconds() { sort -n "$1" | awk '{ all[NR] = $1 / 1000 } END { printf "%.2f (%.2f
 
 row "$product" 'database check' 'recipe of 0.6.0'
 for fault in killed frozen stopping; do row "  $fault: seconds until out" "$(seconds native-$fault)" "$(seconds recipe-$fault)"; done
-row '  ms of CPU a second' "$(<native-cpu)" "$(<recipe-cpu)"
+row '  ms of CPU a second' "$(printf %.1f "$(<native-cpu)")" "$(printf %.1f "$(<recipe-cpu)")"
