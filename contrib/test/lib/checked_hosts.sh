@@ -10,7 +10,7 @@ released_recipes=$repo/contrib/test/checks/testdata/released-recipes.md
 
 # --- A host like that of a package: the agent has a user of its own, and the databases have their usual sockets
 
-cd "$tmp"
+cd "$tmp" || exit
 mount -t tmpfs tmpfs /run
 install "$MUSTER" "$tmp/muster"
 add_user muster 64123
