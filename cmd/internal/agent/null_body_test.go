@@ -7,8 +7,7 @@ import (
 
 func TestNullIsNoJSONBodyButStaysAValue(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
-	a.want("PUT", "/v1/agent/check/pass/service:db", "", 200, "")
-	a.resolves("the node is registered", "db.service.consul", "192.0.2.5")
+	a.shows("/v1/health/state/passing", 200, "serfHealth") // a session needs this check
 
 	for _, c := range []struct {
 		method, path, body string
