@@ -112,11 +112,17 @@ func roleEvent(t *testing.T, w *testCatalog, word string, exclusive bool) {
 		})
 	}
 
+	maintenance := &command.Register{
+		Node: catalog.Node{Name: node}, SkipNodeUpdate: true,
+		Checks: []*catalog.Check{{ID: catalog.NodeMaintenance, Name: "Maintenance", Status: catalog.Critical}},
+	}
+
 	map[string]func(){
 		"claims":   func() { reports(catalog.TagRule{}, catalog.Passing) },
 		"denies":   func() { reports(catalog.TagRule{Failing: true}, catalog.Passing) },
 		"promoted": func() { reports(catalog.TagRule{Promoted: true}, catalog.Passing) },
 		"dead":     func() { reports(catalog.TagRule{Failing: true, Down: true}, catalog.Critical) },
+		"drained":  func() { w.apply(t, maintenance) },
 		"lost":     func() { w.leaderLost.Store(new(time.Now())) },
 		"found":    func() { w.leaderLost.Store(nil) },
 	}[event]()
@@ -139,6 +145,9 @@ func TestARoleThatIsTurnedAway(t *testing.T) {
 		"its row is lost":                  {"exclusive primary", "|", yields},
 		"an election":                      {"exclusive primary", "n1-claims | leader-lost leader-found", keeps},
 		"no servers":                       {"exclusive primary", "n1-claims | leader-lost", yields},
+
+		"a drained former primary boots": {"exclusive primary", "n1-claims n2-dead n2-drained | n2-claims", keeps},
+		"a drained replica is promoted":  {"exclusive primary", "n1-claims n2-denies n2-drained | n2-dead n2-claims", yields},
 
 		"a shared tag, and a promotion":        {"shared primary", "n1-claims n2-denies | n2-promoted", yields},
 		"a shared tag, and an older promotion": {"shared primary", "n2-denies n2-promoted n1-claims |", keeps},

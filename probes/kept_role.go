@@ -70,12 +70,15 @@ func ruleOf(i *catalog.Instance, checkID string) catalog.TagRule {
 func replicasOf(snap *state.Snapshot, service, tag string) map[server]bool {
 	replicas := map[server]bool{}
 	for _, e := range snap.Entries(service) {
-		if e.Instance.TagRule(tag).Failing && catalog.Worst(e.Checks) != catalog.Critical {
+		if e.Instance.TagRule(tag).Failing && !slices.ContainsFunc(e.Checks, hasFailed) {
 			replicas[serverOf(e.Instance)] = true
 		}
 	}
 	return replicas
 }
+
+// hasFailed leaves out maintenance, which does not say whether a database runs.
+func hasFailed(c *catalog.Check) bool { return c.Status == catalog.Critical && !c.IsMaintenance() }
 
 // hasSuccessor reports whether another instance has taken the role of own.
 func (c *check) hasSuccessor(snap *state.Snapshot, own *catalog.Instance, rule catalog.TagRule) bool {
