@@ -3,6 +3,7 @@ package sockets
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 )
 
@@ -16,6 +17,18 @@ func HostPrefixes() ([]netip.Prefix, error) {
 		}
 	}
 	return out, err
+}
+
+// IsHostAddr reports whether an address is loopback, or that of one of the host's interfaces.
+func IsHostAddr(addr netip.Addr) (bool, error) {
+	if addr.IsLoopback() {
+		return true, nil
+	}
+
+	own, err := HostPrefixes()
+	bare := addr.Unmap().WithZone("")
+
+	return slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr().Unmap() == bare }), err
 }
 
 // hasInterface reports whether the zone of an IPv6 address names an interface of the host, by name or by index.

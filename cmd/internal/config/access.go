@@ -29,24 +29,30 @@ func (b *builder) dataDirFor(path string) string {
 	return b.cfg.DataDir
 }
 
-// checkAccess reports files that root can read, but not the agent. The agent's user is the owner of its data directory.
-func (b *builder) checkAccess(paths []string) {
-	if os.Geteuid() != 0 {
-		return
+// agentAccount returns the agent's user, which is the owner of its data directory. It returns false if there is no other
+// user to try: the caller is not root, or the owner is root or unknown.
+func agentAccount(dataDir string) (account, bool) {
+	info, err := os.Stat(dataDir)
+	if err != nil || os.Geteuid() != 0 || ownerOf(info).uid == 0 {
+		return account{}, false
 	}
+	return accountOf(ownerOf(info)), true
+}
+
+// checkAccess reports files that root can read, but not the agent.
+func (b *builder) checkAccess(paths []string) {
 	for _, path := range paths {
-		packaged := isPackaged(path)
-		info, err := os.Stat(b.dataDirFor(path))
-		if err != nil || ownerOf(info).uid == 0 {
+		agent, found := agentAccount(b.dataDirFor(path))
+		if !found {
 			continue
 		}
-		agent := accountOf(ownerOf(info))
+
 		denied, err := agent.deniedFiles(path)
 		if err != nil {
 			b.warn(fmt.Sprintf("%s: cannot find out whether the user %s can read it: %v", path, agent.name, err))
 		}
 		for _, name := range denied {
-			if name == path && !packaged { // it is a draft in a private place
+			if name == path && !isPackaged(path) { // it is a draft in a private place
 				continue
 			}
 			b.problems = append(b.problems, decode.Problem{File: name, Message: agent.advice(name)})
@@ -56,14 +62,14 @@ func (b *builder) checkAccess(paths []string) {
 
 // AsAgent returns the files as the agent's user gets them. For a caller other than root, that is f.
 func (f *Files) AsAgent(dataDir string) (*Files, error) {
-	info, err := os.Stat(dataDir)
-	if err != nil || os.Geteuid() != 0 || ownerOf(info).uid == 0 {
+	agent, found := agentAccount(dataDir)
+	if !found {
 		return f, nil
 	}
 
 	var read *Files
 	before := f.byPath()
-	err = accountOf(ownerOf(info)).impersonate(func() {
+	err := agent.impersonate(func() {
 		read = readFiles(f.paths, func(path string, info fs.FileInfo) configFile {
 			if !info.Mode().IsRegular() { // a pipe can be read only once
 				return before[path]

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	"muster/catalog"
@@ -54,16 +53,15 @@ func (b *builder) warnOfPasswordFile(s *source, at string, c *catalog.CheckDefin
 // tryPasswordFile reads a password as the agent that reads configFile would.
 func (b *builder) tryPasswordFile(name, configFile string) error {
 	_, err := probes.ReadPassword(name)
-	if err != nil || !b.validateOnly || os.Geteuid() != 0 {
+	if err != nil || !b.validateOnly {
 		return err
 	}
 
-	dataDir, err := os.Stat(b.dataDirFor(configFile))
-	if err != nil || ownerOf(dataDir).uid == 0 {
-		return nil // the agent's user is unknown, or root
+	agent, found := agentAccount(b.dataDirFor(configFile))
+	if !found {
+		return nil
 	}
 
-	agent := accountOf(ownerOf(dataDir))
 	_ = agent.impersonate(func() { _, err = probes.ReadPassword(name) }) // checkAccess reports this error
 	if errors.Is(err, fs.ErrPermission) {
 		return errors.New(agent.advice(name))

@@ -2,13 +2,12 @@ package doctor
 
 import (
 	"context"
-	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/sockets"
 )
 
 // knockTimeout limits the test of an address. A closed port of this host refuses at once.
@@ -75,20 +74,13 @@ func ownURLs(scheme string, listeners []string) []string {
 		if at.Addr().IsUnspecified() {
 			at = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), at.Port())
 		}
-		if err == nil && isOfThisHost(at.Addr()) {
+
+		isOwn, _ := sockets.IsHostAddr(at.Addr()) // after an error, the check "agent" still names the address
+		if err == nil && isOwn {
 			urls = append(urls, scheme+"://"+at.String())
 		}
 	}
 	return urls
-}
-
-func isOfThisHost(addr netip.Addr) bool {
-	own, _ := net.InterfaceAddrs() // without them, the check "agent" still names the address
-
-	return addr.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
-		network, is := a.(*net.IPNet)
-		return is && network.IP.Equal(addr.AsSlice())
-	})
 }
 
 // evaluateLocation says how other commands reach an agent that Locate has found.

@@ -5,7 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"slices"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // RemoteAddrs returns the addresses of the host in an agent's URL. It returns none if that is this machine.
@@ -18,18 +19,13 @@ func RemoteAddrs(ctx context.Context, at string) ([]netip.Addr, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, err
-	}
+
 	for i, a := range found {
 		found[i] = a.Unmap()
-		here := func(n net.Addr) bool {
-			p, err := netip.ParsePrefix(n.String())
-			return err == nil && p.Addr().Unmap() == found[i].WithZone("")
-		}
-		if found[i].IsLoopback() || found[i].IsUnspecified() || slices.ContainsFunc(own, here) {
-			return nil, nil
+
+		isOwn, err := sockets.IsHostAddr(a)
+		if err != nil || isOwn || found[i].IsUnspecified() {
+			return nil, err
 		}
 	}
 	return found, nil
