@@ -17,18 +17,20 @@ import (
 )
 
 // All members learn each member's metadata, including tags that are set later.
-func TestFormation(t *testing.T) {
-	t.Parallel()
+// In real time, a member fails on a starved machine, and its return counts as another join.
+func TestFormation(t *testing.T) { inVirtualTime(t, testFormation) }
+
+func testFormation(t *testing.T, network *memoryNet) {
 	reg := metrics.New(metrics.Build{})
 	pools := form(t,
-		agent("s1", server, func(c *Config) { c.Metrics = reg.Gossip.LAN }),
-		agent("s2", server, func(c *Config) { c.Tags = map[string]string{"raft": "1"} }),
-		agent("c1"),
+		network.agent("s1", server, func(c *Config) { c.Metrics = reg.Gossip.LAN }),
+		network.agent("s2", server, func(c *Config) { c.Tags = map[string]string{"raft": "1"} }),
+		network.agent("c1"),
 	)
 	got := byName(pools[2])["s2"]
 	want := Member{
-		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("127.0.0.1"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
-		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("127.0.0.1:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
+		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("10.1.0.2"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
+		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("10.1.0.2:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
 		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff, Announces: true,
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > testwait.Timeout {
