@@ -38,7 +38,12 @@ export const steps = {
     assert.equal(await row(view, "enrolled host server1").count(), 0);
     await look("tokens");
 
+    await view.setViewportSize({ width: 360, height: 740 });
     await unfold.click();
+    await row(view, "enrolled host server1").waitFor();
+    await look("tokens-narrow");
+
+    await view.setViewportSize({ width: 1280, height: 800 });
     await row(view, "enrolled host server1").getByRole("cell", { name: "host server1", exact: true }).click();
     await view.locator(".facts").getByRole("link", { name: "host server1" }).waitFor();
 

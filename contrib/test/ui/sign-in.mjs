@@ -86,6 +86,8 @@ export const steps = {
       assert.doesNotMatch(await view.locator("main").innerText(), /\bNo |0 of 0/);
     }
     await look("sessions-hidden");
+    await view.setViewportSize({ width: 360, height: 740 });
+    await look("sessions-hidden-narrow");
 
     await view.goto(`${agent.base}/ui/#/services`);
     await row(view, "web").waitFor();
