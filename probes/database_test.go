@@ -154,6 +154,7 @@ func TestARoleThatIsTurnedAway(t *testing.T) {
 		"another becomes a replica too":        {"shared replica", "n1-claims n2-denies | n2-promoted leader-lost", keeps},
 
 		"health, and a second primary": {"health primary", "n1-claims n2-dead | n2-claims", yields},
+		"health, and a drained one":    {"health primary", "n1-claims n2-dead n2-drained | n2-claims", yields},
 		"health, and no other":         {"health primary", "n1-claims n2-dead |", keeps},
 	} {
 		synctest.Test(t, func(t *testing.T) {

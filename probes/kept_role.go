@@ -70,15 +70,17 @@ func ruleOf(i *catalog.Instance, checkID string) catalog.TagRule {
 func replicasOf(snap *state.Snapshot, service, tag string) map[server]bool {
 	replicas := map[server]bool{}
 	for _, e := range snap.Entries(service) {
-		if e.Instance.TagRule(tag).Failing && !slices.ContainsFunc(e.Checks, hasFailed) {
+		if e.Instance.TagRule(tag).Failing && passesItsChecks(e) {
 			replicas[serverOf(e.Instance)] = true
 		}
 	}
 	return replicas
 }
 
-// hasFailed leaves out maintenance, which does not say whether a database runs.
-func hasFailed(c *catalog.Check) bool { return c.Status == catalog.Critical && !c.IsMaintenance() }
+// passesItsChecks leaves out maintenance, which says neither whether a database runs, nor what role it has.
+func passesItsChecks(e catalog.Entry) bool {
+	return !slices.ContainsFunc(e.Checks, func(c *catalog.Check) bool { return !c.Status.Healthy() && !c.IsMaintenance() })
+}
 
 // hasSuccessor reports whether another instance has taken the role of own.
 func (c *check) hasSuccessor(snap *state.Snapshot, own *catalog.Instance, rule catalog.TagRule) bool {
@@ -92,7 +94,7 @@ func (c *check) hasSuccessor(snap *state.Snapshot, own *catalog.Instance, rule c
 		case other == serverOf(own):
 			return false
 		case rule.Tag == "": // the service's health check asks for the primary
-			return catalog.Worst(e.Checks).Healthy()
+			return passesItsChecks(e)
 		case c.replicas[other]: // this also finds a promotion by a restart, and one that its own agent has missed
 			return claim.ClaimIndex != 0
 		}
