@@ -18,7 +18,7 @@ drop() { nft -f - <<<"table inet bad { chain input { type filter hook input prio
 # findings prints the client's warnings and failures, without those that every small cluster on a test machine may have.
 findings() {
   { at web1 doctor || true; } |
-    awk '/^(warn|FAIL) / && !/^.... ((clock|ports|resolver|disk|files|descriptors):|quorum: 1 server)/ { print; n++ }
+    awk '/^(warn|FAIL) / && !/^.... ((clock|cpu|ports|resolver|disk|files|descriptors):|quorum: 1 server)/ { print; n++ }
       /^Summary/ { print "findings: " n + 0 }'
 }
 
