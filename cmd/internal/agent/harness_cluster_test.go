@@ -82,7 +82,8 @@ func (c *testCluster) servers() []*testAgent {
 }
 
 // awaitStable waits until there is one leader, all running servers vote, and every running agent is alive in
-// everybody's catalog and member list.
+// everybody's catalog and member list. The lists must have its current port. Otherwise a test could move all agents
+// before the first move is accepted, and the first agent would know no address that answers.
 func (c *testCluster) awaitStable() {
 	c.t.Helper()
 	c.await("a settled cluster", func() error {
@@ -104,7 +105,7 @@ func (c *testCluster) awaitStable() {
 				if got := a.lookup(b.name + ".node.consul"); got != b.config().AdvertiseAddr.String() {
 					return fmt.Errorf("%s resolves %s to %q", a.name, b.name, got)
 				}
-				if m := a.node.MemberByID(b.node.ID); m == nil || m.Status != gossip.Alive {
+				if m := a.node.MemberByID(b.node.ID); m == nil || m.Status != gossip.Alive || m.Port != b.node.LAN.Addr().Port() {
 					return fmt.Errorf("%s says of %s: %+v", a.name, b.name, m)
 				}
 			}
