@@ -10,8 +10,10 @@ import (
 	"muster/cmd/internal/config"
 )
 
-const setUpRemedy = "this host is not set up: `sudo muster init` starts a cluster, and `sudo muster enroll` joins one. " +
-	"For an agent at another address, use -http-addr"
+// setUpRemedy begins with the agent's start, because a crashed agent whose files are outside the package's directories
+// looks exactly like a new host.
+const setUpRemedy = "start it, or choose another agent with -http-addr; with -config-dir, doctor also checks its configuration. " +
+	"If this host is not set up yet, `sudo muster init` starts a cluster, and `sudo muster enroll` joins one"
 
 // isNewHost reports whether no agent runs, and the package's directories have neither a role nor data.
 func (c *agentInfo) isNewHost() bool {

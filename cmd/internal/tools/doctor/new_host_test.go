@@ -3,6 +3,7 @@ package doctor
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -16,6 +17,15 @@ func TestANewHostGetsTheFirstSteps(t *testing.T) {
 	skips := slices.ContainsFunc(found, func(f Finding) bool { return f.Level == Skip })
 	if found[0].Level != Fail || found[0].Remedy != setUpRemedy || skips {
 		t.Errorf("%v; want a failure that names init and enroll, and no skipped check", found)
+	}
+}
+
+func TestACrashedAgentWithFilesElsewhereIsToBeStartedFirst(t *testing.T) {
+	target := Target{Agent: absentAgent(t), HostRoot: t.TempDir(), DefaultDir: filepath.Join(t.TempDir(), "missing")}
+	remedy := Run(t.Context(), target)[0].Remedy
+
+	if !regexp.MustCompile(`^start it.*muster init.*muster enroll`).MatchString(remedy) {
+		t.Errorf("the advice is %q; want it to suggest a start first, and then init and enroll", remedy)
 	}
 }
 
