@@ -100,7 +100,7 @@ func printFindings(w io.Writer, found []doctor.Finding, colour bool) {
 		if colour {
 			level = "\x1b[" + levelColours[f.Level] + "m" + level + "\x1b[0m"
 		}
-		fmt.Fprintf(w, "%s %s\n", level, terminal.Printable(f.String()))
+		fmt.Fprintf(w, "%s %s\n", level, terminal.OneLine(f.String()))
 	}
 }
 

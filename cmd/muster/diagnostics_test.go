@@ -139,7 +139,7 @@ func TestRunbookHint(t *testing.T) {
 }
 
 func TestPrintFindings(t *testing.T) {
-	found := []doctor.Finding{{Check: "disk", Level: doctor.Fail, Text: "is full\x1b[2J", Remedy: "make room"}, {Check: "clock", Level: doctor.OK, Text: "agrees"}}
+	found := []doctor.Finding{{Check: "disk", Level: doctor.Fail, Text: "is\nfull\x1b[2J", Remedy: "make room"}, {Check: "clock", Level: doctor.OK, Text: "agrees"}}
 	for colour, want := range map[bool]string{
 		false: "FAIL disk: is full [2J. Make room\nok   clock: agrees\n",
 		true:  "\x1b[1;31mFAIL\x1b[0m disk: is full [2J. Make room\n\x1b[32mok  \x1b[0m clock: agrees\n",

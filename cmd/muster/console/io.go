@@ -90,9 +90,9 @@ func (con *Console) warnUnlessKnown(text string) {
 	con.Warnf("%s", text)
 }
 
-// Warnf prints a warning on standard error.
+// Warnf prints a warning on standard error, as one line.
 func (con *Console) Warnf(format string, args ...any) {
-	fmt.Fprintln(con.Stderr, "Warning:", terminal.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(con.Stderr, "Warning:", terminal.OneLine(fmt.Sprintf(format, args...)))
 }
 
 // ShowWithAdvice is like Show, for data that comes with remarks for people. They follow on standard error, so that
@@ -107,6 +107,12 @@ func (con *Console) ShowWithAdvice(c *cli.Context, data any, pretty func(w, advi
 // Cell replaces control characters, newlines and tabs by spaces.
 func Cell(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(terminal.WithoutControls(text), "\n", " "), "\t", " ")
+}
+
+// Linef prints exactly one line. Names, reasons and outputs come from other users, and a line break in one of them
+// would otherwise start a line that seems to be muster's own.
+func Linef(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, Cell(fmt.Sprintf(format, args...)))
 }
 
 // Table prints rows in aligned columns, two spaces apart, without trailing spaces.

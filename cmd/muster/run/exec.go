@@ -398,7 +398,7 @@ func (r *execReport) exit(node, value string) {
 
 func (r *execReport) printLine(format string, args ...any) {
 	r.status.Clear()
-	fmt.Fprintln(r.stdout, terminal.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(r.stdout, terminal.OneLine(fmt.Sprintf(format, args...)))
 }
 
 // end prints the summary. It returns an error unless the command succeeded on every node.

@@ -36,7 +36,7 @@ func (s *commandSet) catalogDatacentersCommand() *cli.Command {
 			}
 			return s.Show(c, names, func(w io.Writer) {
 				for _, name := range names {
-					fmt.Fprintln(w, name)
+					console.Linef(w, "%s", name)
 				}
 			})
 		}),

@@ -71,7 +71,7 @@ func (s *commandSet) checks(c *cli.Context) error {
 		} else {
 			console.Table(w, dropEmptyColumns(checkRows(checks)))
 		}
-		fmt.Fprintf(advice, "This covers only %s. For all hosts: muster checks -all\n", hostOf(c, agent))
+		console.Linef(advice, "This covers only %s. For all hosts: muster checks -all", hostOf(c, agent))
 	})
 }
 

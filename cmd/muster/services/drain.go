@@ -85,7 +85,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 	if service != "" {
 		what = fmt.Sprintf("Service %q", service)
 	}
-	fmt.Fprintf(s.Stdout, "%s is out of DNS answers, waiting %v for cached answers to expire\n", what, delay)
+	console.Linef(s.Stdout, "%s is out of DNS answers, waiting %v for cached answers to expire", what, delay)
 	if err := wait.Sleep(c.Context, delay); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 			return errors.New("a restart of the agent, or the end of maintenance, has ended the drain early; drain again")
 		}
 
-		fmt.Fprintf(s.Stdout, "%s is drained\n", what)
+		console.Linef(s.Stdout, "%s is drained", what)
 		return nil
 	}
 	err = agent.Leave(c.Context)

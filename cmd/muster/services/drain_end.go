@@ -13,6 +13,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/muster/console"
 )
 
 // After a drain, an instance stays in maintenance until its checks have judged the new program. Only its own agent knows
@@ -37,7 +38,7 @@ func (s *commandSet) warnOfWhatIsStillOut(ctx context.Context, agent *client.Cli
 	awaited := awaitedByInstance(checks)
 	for _, instance := range slices.Sorted(maps.Keys(awaited)) {
 		if id == "" || id == instance {
-			fmt.Fprintf(s.Stderr, "%s is still out: %s\n", terminal.Printable(instance), waitText(awaited[instance]))
+			console.Linef(s.Stderr, "%s is still out: %s", instance, waitText(awaited[instance]))
 		}
 	}
 }
@@ -51,10 +52,10 @@ func (s *commandSet) warnOfOtherMaintenance(checks []api.CheckStanding, id strin
 
 		switch instance := terminal.Printable(k.ServiceID); {
 		case id == "" && instance != "":
-			fmt.Fprintf(s.Stderr, "%s is still out: it has its own maintenance or drain. To end that: %s maint -disable -service %s\n",
+			console.Linef(s.Stderr, "%s is still out: it has its own maintenance or drain. To end that: %s maint -disable -service %s",
 				instance, s.Name, terminal.ShellWord(instance))
 		case id != "" && instance == "":
-			fmt.Fprintf(s.Stderr, "%s is still out: its node is in maintenance or drained. To end that: %s maint -disable\n",
+			console.Linef(s.Stderr, "%s is still out: its node is in maintenance or drained. To end that: %s maint -disable",
 				terminal.Printable(id), s.Name)
 		}
 	}

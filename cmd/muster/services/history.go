@@ -154,13 +154,13 @@ func printHistory(w, advice io.Writer, h *api.History, which client.HistoryFilte
 	console.Table(w, rows)
 
 	if which.Since.Before(h.Begins) {
-		fmt.Fprintf(advice, "The history of %s begins at %s.\n", h.Server, clock(h.Begins, now))
+		console.Linef(advice, "The history of %s begins at %s.", h.Server, clock(h.Begins, now))
 	}
 	if slices.ContainsFunc(h.Events, showsWarning) {
 		fmt.Fprintln(advice, onlyPassingNote)
 	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
-		fmt.Fprintf(advice, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)
+		console.Linef(advice, "The history ends at %s: %s has not heard from a leader since then.", clock(h.Ends, now), h.Server)
 	}
 }
 

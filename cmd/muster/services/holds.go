@@ -114,7 +114,7 @@ func (s *commandSet) setHold(c *cli.Context, agent *client.Client, selected api.
 		}
 	}
 	if len(emptied) > 0 && !hold.Force {
-		return fmt.Errorf("nothing was changed: %s would have no healthy instance; add -force if you mean that", terminal.Printable(firstFew(emptied)))
+		return fmt.Errorf("nothing was changed: %s would have no healthy instance; add -force if you mean that", terminal.OneLine(firstFew(emptied)))
 	}
 	if c.Bool("dry-run") {
 		return nil
@@ -125,7 +125,7 @@ func (s *commandSet) setHold(c *cli.Context, agent *client.Client, selected api.
 	hold.DryRun = false
 	set, err := agent.SetHold(c.Context, hold, c.String("datacenter"))
 	if err == nil && c.String("format") != "json" {
-		fmt.Fprintf(s.Stdout, "The hold on %s is set until %s\n", terminal.Printable(set.ID), endOfHold(set.Until, "you lift it"))
+		console.Linef(s.Stdout, "The hold on %s is set until %s", set.ID, endOfHold(set.Until, "you lift it"))
 	}
 	return err
 }
@@ -139,12 +139,11 @@ func printPreview(w, advice io.Writer, p *api.HoldPreview) {
 		console.Table(w, rows)
 	}
 	for _, e := range p.Services {
-		service := terminal.Printable(e.Service)
 		if e.Kept != e.KeptAfter {
-			fmt.Fprintf(w, "Critical instances of %s that a guard keeps in DNS: %d now, %d after.\n", service, e.Kept, e.KeptAfter)
+			console.Linef(w, "Critical instances of %s that a guard keeps in DNS: %d now, %d after.", e.Service, e.Kept, e.KeptAfter)
 		}
 		for _, role := range e.Roles {
-			fmt.Fprintf(w, "The role %s.%s loses its holder.\n", terminal.Printable(role), service)
+			console.Linef(w, "The role %s.%s loses its holder.", role, e.Service)
 		}
 	}
 	if p.Partial {
@@ -206,7 +205,7 @@ func (s *commandSet) availableHolds(c *cli.Context, agent *client.Client) (holds
 		err = fmt.Errorf("no server has answered within %v", holdsTimeout)
 	}
 	if err != nil {
-		fmt.Fprintf(s.Stderr, "Holds are not listed: %s\n", terminal.Printable(explainMissingHolds(err).Error()))
+		console.Linef(s.Stderr, "Holds are not listed: %s", explainMissingHolds(err).Error())
 	}
 	return holds, err == nil
 }
@@ -216,7 +215,7 @@ func (s *commandSet) warnOfHolds(c *cli.Context, agent *client.Client, id string
 	checks, err := catalogChecksOf(c.Context, agent)
 	// A deployment's token often may write its service, and not read the agent. It must not get a warning each time.
 	if refused, is := errors.AsType[*client.Error](err); err != nil && !(is && refused.Status == http.StatusForbidden) {
-		fmt.Fprintf(s.Stderr, "A hold may still apply. The lookup failed: %s\n", terminal.Printable(err.Error()))
+		console.Linef(s.Stderr, "A hold may still apply. The lookup failed: %s", err.Error())
 	}
 	held := map[string][]string{} // instance IDs, by the description of their hold
 	for _, k := range checks {
@@ -225,7 +224,7 @@ func (s *commandSet) warnOfHolds(c *cli.Context, agent *client.Client, id string
 		}
 	}
 	for _, hold := range slices.Sorted(maps.Keys(held)) {
-		fmt.Fprintf(s.Stderr, "A hold still keeps %s out: %s\n", terminal.Printable(firstFew(held[hold])), terminal.Printable(hold))
+		console.Linef(s.Stderr, "A hold still keeps %s out: %s", firstFew(held[hold]), hold)
 	}
 	if len(held) > 0 {
 		fmt.Fprintf(s.Stderr, "To lift a hold, add its selection, as in %q. %q lists the holds.\n", s.Name+" maint -disable -node NAME", s.Name+" maint -holds")

@@ -100,7 +100,7 @@ func (s *commandSet) maint(c *cli.Context) error {
 	if d := c.Duration("for"); d > 0 {
 		now += fmt.Sprintf(" for %v", d)
 	}
-	fmt.Fprintf(s.Stdout, "%s is now %s\n", what, now)
+	console.Linef(s.Stdout, "%s is now %s", what, now)
 	if disable {
 		s.warnOfWhatIsStillOut(c.Context, agent, service)
 		s.warnOfHolds(c, agent, service)
@@ -128,7 +128,7 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 		if len(found)+len(holds) == 0 {
 			fmt.Fprintln(advice, s.NoResults(none))
 		}
-		fmt.Fprintf(advice, "Apart from holds, this covers only %s. For all hosts: muster maint -all\n", hostOf(c, agent))
+		console.Linef(advice, "Apart from holds, this covers only %s. For all hosts: muster maint -all", hostOf(c, agent))
 
 		printHolds(w, holds)
 		for i, check := range found {
@@ -136,11 +136,13 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 				fmt.Fprintln(w)
 			}
 			if check.CheckID == catalog.NodeMaintenance {
-				fmt.Fprintf(w, "Node:\n  Name:   %s\n  Reason: %s\n", check.Node, check.Notes)
+				fmt.Fprintln(w, "Node:")
+				console.Linef(w, "  Name:   %s", check.Node)
 			} else {
-				id := strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix)
-				fmt.Fprintf(w, "Service:\n  ID:     %s\n  Reason: %s\n", id, check.Notes)
+				fmt.Fprintln(w, "Service:")
+				console.Linef(w, "  ID:     %s", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix))
 			}
+			console.Linef(w, "  Reason: %s", check.Notes)
 		}
 	})
 }

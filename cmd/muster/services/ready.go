@@ -16,6 +16,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
@@ -208,7 +209,7 @@ func whyUnfit(c *api.ExplainedInstance) string {
 			failures = append(failures, failureText(k.CheckID, k.Status, cmp.Or(k.Output, k.Notes)))
 		}
 	}
-	return cmp.Or(strings.Join(failures, "; "), c.Why, c.Status)
+	return terminal.OneLine(cmp.Or(strings.Join(failures, "; "), c.Why, c.Status))
 }
 
 // isEligible reports whether an instance is in the answer, or only a limit, a priority or a zone leaves it out.

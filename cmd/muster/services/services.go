@@ -74,7 +74,7 @@ func (s *commandSet) servicesRegister(c *cli.Context) error {
 		if err := agent.RegisterService(c.Context, def); err != nil {
 			return fmt.Errorf("register service %q (%d of %d are registered): %w", def.Name, i, len(services), err)
 		}
-		fmt.Fprintf(s.Stdout, "Registered service: %s\n", def.Name)
+		console.Linef(s.Stdout, "Registered service: %s", def.Name)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (s *commandSet) servicesDeregister(c *cli.Context) error {
 		if err := agent.DeregisterService(c.Context, id); err != nil {
 			return fmt.Errorf("deregister service %q (%d of %d are gone): %w", id, i, len(ids), err)
 		}
-		fmt.Fprintf(s.Stdout, "Deregistered service: %s\n", id)
+		console.Linef(s.Stdout, "Deregistered service: %s", id)
 	}
 	return nil
 }

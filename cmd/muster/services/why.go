@@ -47,9 +47,15 @@ func (s *commandSet) why(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	e, err := agent.Explain(c.Context, c.Args().Get(0), c.Args().Get(1), c.Bool("tcp"))
+
+	name, hadPort := cutPort(c.Args().Get(0))
+	if hadPort {
+		s.Warnf("a port is not part of a DNS name, so this explains %s", name)
+	}
+
+	e, err := agent.Explain(c.Context, name, c.Args().Get(1), c.Bool("tcp"))
 	if err != nil {
-		return withSimilarService(c.Context, agent, c.Args().Get(0), err)
+		return withSimilarService(c.Context, agent, name, err)
 	}
 	if c.IsSet("at") {
 		start, _ := parseTime(c.String("at"), now, false) // timeFlag has accepted it
@@ -58,7 +64,7 @@ func (s *commandSet) why(c *cli.Context) error {
 	addTimes(c.Context, agent, e)
 
 	asText := func(w io.Writer) {
-		hints := slices.Concat(similarRows(c.Context, agent, e), fullNameRows(c.Context, agent, c.Args().Get(0), e))
+		hints := slices.Concat(similarRows(c.Context, agent, e), fullNameRows(c.Context, agent, name, e))
 		printExplanation(w, e, hints, c.Bool("verbose"))
 	}
 	if err := s.Show(c, e, asText); err != nil {
@@ -73,7 +79,7 @@ func (s *commandSet) why(c *cli.Context) error {
 // printExplanation prints an explanation as text. The answer and its causes come first, then the instances, and then
 // how the agent has read the name. A long list of records follows the instances.
 func printExplanation(w io.Writer, e *api.Explanation, hints [][]string, verbose bool) {
-	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, answerSummary(e))
+	console.Linef(w, "%s %s: %s", e.Name, e.Type, answerSummary(e))
 	recordsLead := len(e.Answer) <= longList
 	if recordsLead {
 		printRecords(w, e.Answer)
@@ -106,7 +112,7 @@ const longList = 20
 
 func printRecords(w io.Writer, records []string) {
 	for _, record := range records {
-		fmt.Fprintf(w, "    %s\n", record)
+		console.Linef(w, "    %s", record)
 	}
 }
 

@@ -59,7 +59,7 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 	if name.Span == 0 { // a moment, and not its whole second
 		when += name.At.Format(".000")
 	}
-	fmt.Fprintf(w, "%s at %s: ", qname, when)
+	fmt.Fprintf(w, "%s at %s: ", console.Cell(qname), when)
 	if partOfSpan(past.EmptyMs, name.Span) {
 		fmt.Fprintf(w, "no instance in DNS for %d ms within this second; at its end ", past.EmptyMs)
 	}
@@ -76,7 +76,7 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 		doubts = append(doubts, "ACLs hide some instances or authors from this token")
 	}
 	for _, doubt := range doubts {
-		fmt.Fprintf(w, "This is not certain: %s.\n", doubt)
+		console.Linef(w, "This is not certain: %s.", doubt)
 	}
 	if len(rows) == 1 {
 		return
@@ -85,7 +85,8 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 	console.Table(w, dropEmptyColumns(rows))
 
 	if notes := pastNotes(past); notes != nil {
-		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+		fmt.Fprintln(w)
+		fmt.Fprintln(w, strings.Join(notes, "\n"))
 	}
 }
 

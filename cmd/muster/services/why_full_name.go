@@ -4,11 +4,23 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/catalog/api"
 	"muster/catalog/client"
 )
+
+// cutPort removes the port from a name such as "web.service.consul:8080", which people copy from an application's error.
+func cutPort(typed string) (name string, hadPort bool) {
+	name, port, _ := strings.Cut(typed, ":")
+
+	_, err := strconv.ParseUint(port, 10, 16)
+	if name == "" || err != nil {
+		return typed, false
+	}
+	return name, true
+}
 
 // fullNameRows suggests the full name for one that lacks its end, such as "primary.redis" or "web.service".
 func fullNameRows(ctx context.Context, agent *client.Client, typed string, e *api.Explanation) [][]string {

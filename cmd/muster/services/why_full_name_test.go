@@ -1,6 +1,7 @@
 package services
 
 import (
+	"net/url"
 	"strings"
 	"testing"
 
@@ -42,6 +43,29 @@ func TestWhySuggestsTheFullName(t *testing.T) {
 		hint, _, _ := strings.Cut(rest, "\n")
 		if hint != c.want || code != 1 {
 			t.Errorf("%s with %s: hint %q and exit code %d, want %q and 1", c.typed, c.reply, hint, code, c.want)
+		}
+	}
+}
+
+func TestWhyIgnoresAPort(t *testing.T) {
+	for _, c := range []struct{ typed, asked string }{
+		{"web.service.consul:8080", "web.service.consul"},
+		{"web.service.consul.:8080", "web.service.consul."},
+		{"web:8080", "web"},
+		{"web:8080.service.consul", "web:8080.service.consul"},
+		{"web:99999", "web:99999"},
+		{"2001:db8::1", "2001:db8::1"},
+		{":8080", ":8080"},
+	} {
+		request := "GET /v1/dns/explain?name=" + url.QueryEscape(c.asked)
+		agent := consoletest.NewAgent(t, map[string]string{request: `200 {"Rcode": "NOERROR", "Answer": ["a record"]}`})
+		_, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": agent.Addr}, "why", c.typed)
+
+		if code != 0 {
+			t.Errorf("%s: asked for %q, want %q", c.typed, agent.Requests, request)
+		}
+		if warns := strings.Contains(stderr, "a port is not part of a DNS name"); warns != (c.typed != c.asked) {
+			t.Errorf("%s: stderr is %q, want a warning exactly if the port was removed", c.typed, stderr)
 		}
 	}
 }
