@@ -73,7 +73,7 @@ func (h *host) changeStatus() {
 	if h.Check("job-0").Status == status {
 		status = catalog.Passing
 	}
-	must(h.tb, h.UpdateTTL("job-0", status, ""))
+	must(h.tb, h.UpdateTTL(nil, "job-0", status, ""))
 	h.sync()
 }
 

@@ -199,3 +199,28 @@ func TestARegistrationRestartsTheTimeUntilReaping(t *testing.T) {
 		})
 	}
 }
+
+func TestAServiceIsNotReapedAfterItHasRecovered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir())
+		for _, id := range []string{"a", "b"} {
+			c := catalog.CheckDefinition{ID: id, TTL: time.Minute, DeregisterCriticalServiceAfter: time.Minute}
+			must(t, s.Register(svc(id, c), false))
+		}
+
+		resume := stallDisk(s)
+		inBackground(func() error { return s.Register(svc("blocks-the-disk"), false) })
+		reaped := inBackground(func() error {
+			s.Reap(time.Now().Add(time.Hour))
+			return nil
+		})
+
+		heartbeat := s.Report("b", health.Result{Status: catalog.Passing, Seen: time.Now()})
+		resume()
+		<-reaped
+
+		if heartbeat == nil && s.Instance("b") == nil {
+			t.Error("the heartbeat has succeeded, and its service was deregistered anyway")
+		}
+	})
+}

@@ -62,6 +62,9 @@ type Store struct {
 	newOutput notify.Notifier // a change of only an output, which may wait for Config.UpdateInterval
 	requested notify.Notifier // a caller waits for a sync
 
+	// heartbeatMu keeps heartbeats and edits apart, and is taken before writeMu. A heartbeat cannot use writeMu for that,
+	// because its result may end a drain, which takes writeMu.
+	heartbeatMu sync.RWMutex
 	// writeMu serializes edits, and is taken before mu. Neither is held while files are written.
 	writeMu sync.Mutex
 	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
