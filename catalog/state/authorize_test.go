@@ -170,6 +170,51 @@ func TestAuthorize(t *testing.T) {
 	}
 }
 
+func TestChecksThatSpeakForANodeNeedItsToken(t *testing.T) {
+	external := catalog.Node{Name: "n2"} // has the instance a of web, and no agent
+
+	for _, id := range []string{catalog.SerfHealth, catalog.CopiedSerfHealth, catalog.NodeMaintenance} {
+		check := catalog.Check{Node: "n2", ID: id, ServiceID: "a", Status: catalog.Passing}
+		alone := &command.Register{Node: external, SkipNodeUpdate: true, Checks: []*catalog.Check{&check}}
+		withInstance := *alone
+		withInstance.Instance = &catalog.Instance{ID: "a", Name: "web"}
+		txn := func(verb string) command.Command {
+			return &command.Txn{Ops: []command.TxnOp{{Check: &command.TxnCheck{Verb: verb, Check: check}}}}
+		}
+
+		s := guardedState(t)
+		absent := s.Snapshot()
+		apply(t, s, alone) // as an earlier release has allowed
+		stored := s.Snapshot()
+
+		for _, tt := range []struct {
+			name    string
+			snap    *Snapshot
+			command command.Command
+		}{
+			{"registration", absent, alone},
+			{"registration with the instance", absent, &withInstance},
+			{"registration in a batch", absent, &command.Batch{Commands: []command.Command{alone}}},
+			{"registration in a transaction", absent, txn("set")},
+			{"compare-and-set", absent, txn("cas")},
+			{"replacement", stored, alone},
+			{"status", stored, &command.SetStatus{Node: "n2", CheckID: id}},
+			{"observation", stored, &command.Observe{Node: "n2", CheckID: id, Observer: "n2"}},
+			{"removal", stored, &command.Deregister{Node: "n2", CheckID: id}},
+			{"removal in a transaction", stored, txn("delete")},
+		} {
+			err := Authorize(tt.command, tt.snap, callerWith(t, shorthand("service web write")))
+			if catalog.CodeOf(err) != catalog.Denied || !strings.Contains(err.Error(), `node:write' on "n2"`) {
+				t.Errorf("%s of %s with the service's token: %v, want it to lack node:write", tt.name, id, err)
+			}
+
+			if err := Authorize(tt.command, tt.snap, callerWith(t, shorthand("service web write, node n2 write"))); err != nil {
+				t.Errorf("%s of %s with write on the node too: %v", tt.name, id, err)
+			}
+		}
+	}
+}
+
 func TestOlderAgentRemovesChecks(t *testing.T) {
 	snap, remove := guardedState(t).Snapshot(), &command.Deregister{Node: "n1", CheckID: "up"}
 	for rules, want := range map[string]catalog.Code{"node n1 write": "", "node n2 write": catalog.Denied} {
