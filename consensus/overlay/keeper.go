@@ -232,7 +232,7 @@ func (k *Keeper) announce(snap *state.Snapshot, needed, ownChanged bool) {
 	if !needed {
 		n.facts, n.index = nil, 0
 	} else if ownChanged || n.facts == nil {
-		if n.facts, n.index = k.own.hashes(), 0; len(n.facts) > 0 {
+		if n.facts, n.index = k.own.hashes(snap), 0; len(n.facts) > 0 {
 			n.index = commitIndex(snap, k.cfg.Node)
 		}
 	}

@@ -525,6 +525,7 @@ func TestOverflowOfTags(t *testing.T) {
 		}
 		a.checks = []*catalog.Check{{ID: "up", ServiceID: "0", Status: catalog.Passing}}
 		a.commit()
+		p.wait(time.Second)
 
 		for n, i := range a.instances {
 			a.instances[n] = &catalog.Instance{ID: i.ID, Name: "db", Tags: []string{"v2", "green"}}
