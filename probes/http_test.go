@@ -420,15 +420,40 @@ func TestHTTPManyChecks(t *testing.T) {
 	testwait.Until(t, "none stays open", func() bool { return open.Load() == 0 })
 }
 
-func TestHTTPOutputHidesToken(t *testing.T) {
-	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("token") != "s3cret" {
+func TestHTTPOutputHidesTheSecretsOfItsURL(t *testing.T) {
+	const query = "?lag=16MB&token=t0k&api_key=s3cret"
+	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.RawQuery != query[1:]:
 			w.WriteHeader(http.StatusForbidden)
+		case r.URL.Path == "/echo":
+			http.Error(w, "Cannot GET "+r.RequestURI, http.StatusNotFound)
+		case r.URL.Path == "/moved":
+			http.Redirect(w, r, "/login?signature=s3cret", http.StatusFound)
+		case r.URL.Path == "/misdirected":
+			w.Header().Set("Location", "/%zz"+query)
+			w.WriteHeader(http.StatusFound)
+		case r.URL.Path == "/abort":
+			panic(http.ErrAbortHandler)
 		}
-	}))
-	defer target.Close()
-	res := probeHTTP(t.Context(), target.Client(), &catalog.CheckDefinition{HTTP: target.URL + "/?token=s3cret"}, httpExpectation{})
-	if res.Status != catalog.Passing || !strings.Contains(res.Output, "?token=<hidden>") || strings.Contains(res.Output, "s3cret") {
-		t.Errorf("%s: %s", res.Status, res.Output)
+	})
+
+	for _, c := range []struct {
+		path string
+		def  catalog.CheckDefinition
+		want string
+	}{
+		{"/", catalog.CheckDefinition{}, "/?lag=16MB&token=<hidden>&api_key=<hidden>: 200 OK"},
+		{"/echo", catalog.CheckDefinition{}, "Cannot GET /echo?lag=16MB&token=<hidden>&api_key=<hidden>"},
+		{"/moved", catalog.CheckDefinition{DisableRedirects: true}, `redirect to "/login?signature=<hidden>"`},
+		{"/misdirected", catalog.CheckDefinition{}, "failed to parse Location"},
+		{"/abort", catalog.CheckDefinition{}, "EOF"},
+	} {
+		c.def.HTTP = s.URL + c.path + query
+		output := runProbe(t, openHTTP, c.def, longTimeout).Output
+
+		if strings.Contains(output, "s3cret") || strings.Contains(output, "t0k") || !strings.Contains(output, c.want) {
+			t.Errorf("%s: got %q, want %q and no secret", c.path, output, c.want)
+		}
 	}
 }

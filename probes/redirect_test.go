@@ -1,6 +1,7 @@
 package probes
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -63,6 +64,29 @@ func TestOutputNamesAnotherHostThatAnswers(t *testing.T) {
 	want := "HTTP GET " + instance.URL + "/health: 200 OK (redirected to " + host + ") Output: welcome"
 	if res.Status != catalog.Passing || res.Output != want {
 		t.Errorf("got %s %q, want passing %q", res.Status, res.Output, want)
+	}
+}
+
+func TestRedirectsSendOnlyTheRefererOfTheDefinition(t *testing.T) {
+	s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/first":
+			http.Redirect(w, r, "/second", http.StatusFound)
+		case "/second":
+			http.Redirect(w, r, "/last", http.StatusTemporaryRedirect)
+		default:
+			fmt.Fprintf(w, "Referer %q, key %q", r.Referer(), r.Header.Get("X-Key"))
+		}
+	})
+
+	for want, header := range map[string]map[string][]string{
+		`Referer "", key "k"`:            {"X-Key": {"k"}},
+		`Referer "http://shop/", key ""`: {"referer": {"http://shop/"}},
+	} {
+		def := catalog.CheckDefinition{HTTP: s.URL + "/first?api_key=s3cret", Header: header}
+		if res := runProbe(t, openHTTP, def, longTimeout); !strings.HasSuffix(res.Output, want) {
+			t.Errorf("with %v: got %q, want %q", header, res.Output, want)
+		}
 	}
 }
 

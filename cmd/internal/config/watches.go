@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/watch"
 )
@@ -166,7 +167,8 @@ func (d *watchDefinition) request(w *Watch, report func(field, format string, ar
 		w.HTTP.Method = http.MethodPost
 	}
 	if u, err := url.Parse(h.Path); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		report("http_handler_config.path", "%q is not a URL such as \"http://127.0.0.1:9000/changed\"", h.Path)
+		report("http_handler_config.path", "%q is not a URL such as \"http://127.0.0.1:9000/changed\"",
+			catalog.RedactURL(h.Path))
 	} else if _, err := http.NewRequest(w.HTTP.Method, h.Path, nil); err != nil {
 		report("http_handler_config.method", "%v", err)
 	}
