@@ -231,6 +231,7 @@ func TestPasswordFiles(t *testing.T) {
 type countedNetwork struct {
 	sockets.Network
 	greeting string
+	hangs    atomic.Bool // new connections get no greeting
 	dials    atomic.Int32
 }
 
@@ -239,7 +240,7 @@ func (n *countedNetwork) Dial(context.Context, *net.Dialer, string, string) (net
 
 	client, server := net.Pipe()
 	go func() {
-		if n.greeting != "" {
+		if n.greeting != "" && !n.hangs.Load() {
 			io.WriteString(server, n.greeting)
 		}
 		io.Copy(io.Discard, server)

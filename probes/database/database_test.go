@@ -3,11 +3,16 @@ package database
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
+	"net/http/httptest"
 	"os"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -43,13 +48,15 @@ func (*cannedConn) Close() error                { return nil }
 func (*cannedConn) SetDeadline(time.Time) error { return nil }
 func (*cannedConn) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
 
-// play returns the role, or the class and text of the error, and what the server has heard.
+// play returns the role, followed by the class and text of any error, and what the server has heard.
 func play(ask Ask, replies string) (outcome, heard string) {
 	conn := &cannedConn{replies: iotest.OneByteReader(strings.NewReader(replies))} // a driver must not read ahead
 	outcome, err := ask(context.Background(), conn, Login{User: "muster", Password: password})
 	if err != nil {
-		classes := map[Failure]string{Silent: "silent", Unfit: "unfit", TurnedAway: "away", BrokenHandshake: "broken"}
-		outcome = fmt.Sprintf("%s: %v", classes[FailureOf(err)], err)
+		classes := map[Failure]string{
+			Silent: "silent", Unfit: "unfit", TurnedAway: "away", BrokenHandshake: "broken", CannotSave: " cannot save",
+		}
+		outcome += fmt.Sprintf("%s: %v", classes[FailureOf(err)], err)
 	}
 
 	conn.mu.Lock()
@@ -63,7 +70,18 @@ func redisInfo(text string) string {
 	return fmt.Sprintf("+OK\r\n+PONG\r\n$%d\r\n%s\r\n", len(text), text)
 }
 
+func redisCannotSave(info string) string {
+	return strings.Replace(redisInfo(info), "+PONG", "-MISCONF Errors writing to the AOF file", 1)
+}
+
 var redisCases = replyCases{
+	"primary, full disk":  {redisCannotSave("role:master"), "primary cannot save: MISCONF Errors writing"},
+	"replica, full disk":  {redisCannotSave("role:slave"), "replica cannot save: MISCONF Errors writing"},
+	"empty, full disk":    {redisCannotSave("role:slave\r\nmaster_link_down_since_seconds:-1"), "unfit: the replica has not"},
+	"INFO fails too":      {"-MISCONF no\r\n-MISCONF no\r\n", "unfit: MISCONF"},
+	"empty replica, 6.0":  {redisInfo("role:slave\r\nmaster_link_down_since_seconds:1700000000"), "unfit: the replica has not"},
+	"orphaned for a year": {redisInfo("role:slave\r\nmaster_link_down_since_seconds:31536000"), "replica"},
+
 	"primary":           {redisInfo("# Replication\r\nrole:master\r\n"), "primary"},
 	"orphaned replica":  {redisInfo("role:slave\r\nmaster_link_down_since_seconds:12\r\n"), "replica"},
 	"empty replica":     {redisInfo("role:slave\r\nmaster_link_down_since_seconds:-1\r\n"), "unfit: the replica has not"},
@@ -106,6 +124,7 @@ var postgresCases = replyCases{
 	"full":                {postgresRefuses("53300", "too many clients"), "away: FATAL: too many"},
 	"wrong password":      {postgresRefuses("28P01", "failed"), "away"},
 	"full pooler":         {postgresRefuses("08P01", "no more connections allowed"), "away"},
+	"full pool of a user": {postgresRefuses("08P01", "client connections exceeded (max_user_client_connections)"), "away"},
 	"pooler, no backend":  {postgresRefuses("08P01", "server login has been failing"), "unfit"},
 	"wants the clear one": {postgresSays(&pgproto3.AuthenticationCleartextPassword{}), "away: the server asks for the password"},
 	"hangs up":            {"", "silent: failed to receive message"},
@@ -134,6 +153,9 @@ var (
 var mysqlCases = replyCases{
 	"primary":             {mysqlLogin + mysqlOK(1, 0) + mysqlOK(1, 1), "primary"},
 	"replica":             {mysqlLogin + mysqlOK(1, 0) + mysqlOK(1, 0), "replica"},
+	"primary, no InnoDB":  {mysqlLogin + mysqlOK(1, 0) + mysqlRefuses(1, 1193) + mysqlOK(1, 1), "primary"},
+	"replica, no InnoDB":  {mysqlLogin + mysqlOK(1, 0) + mysqlRefuses(1, 1193) + mysqlOK(1, 0), "replica"},
+	"another error":       {mysqlLogin + mysqlOK(1, 0) + mysqlRefuses(1, 1053) + mysqlOK(1, 1), "unfit: Error 1053"},
 	"Galera, no quorum":   {mysqlLogin + mysqlRefuses(1, 1047), "unfit: Error 1047"},
 	"full":                {mysqlRefuses(0, 1040), "away: Error 1040"},
 	"wrong password":      {mysqlGreeting + mysqlRefuses(2, 1045), "away"},
@@ -159,6 +181,65 @@ func TestReplies(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestMySQLAsksForInnoDBsVariableUnlessTheServerLacksIt(t *testing.T) {
+	_, heard := play(AskMySQL, mysqlCases["primary, no InnoDB"].replies)
+
+	got := regexp.MustCompile(`@@global\.\w+|INTO`).FindAllString(heard, -1)
+	want := []string{"@@global.read_only", "@@global.innodb_read_only", "INTO", "@@global.read_only", "INTO"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the statements have %q, want %q", got, want)
+	}
+}
+
+func TestPostgresSendsAClearPasswordOnlyToAVerifiedServer(t *testing.T) {
+	// This server only lends its certificate.
+	lender := httptest.NewTLSServer(nil)
+	defer lender.Close()
+
+	authority := x509.NewCertPool()
+	authority.AddCert(lender.Certificate())
+
+	for _, c := range []struct {
+		name  string
+		tls   *tls.Config
+		sends bool
+	}{
+		{"verified TLS", &tls.Config{RootCAs: authority, ServerName: "example.com"}, true},
+		{"tls_skip_verify", &tls.Config{InsecureSkipVerify: true}, false},
+	} {
+		client, server := net.Pipe()
+		heard := make(chan string)
+		go func() { heard <- askForClearPassword(server, lender.TLS.Certificates) }()
+
+		_, err := AskPostgres(t.Context(), client, Login{User: "muster", Password: password, TLS: c.tls})
+		client.Close()
+
+		if sent := <-heard == password; sent != c.sends || (err == errCleartext) == c.sends {
+			t.Errorf("%s: the server gets the password: %t, want %t; the error is %v", c.name, sent, c.sends, err)
+		}
+	}
+}
+
+// askForClearPassword plays a PostgreSQL with TLS and the method "password". It returns the password that it gets. After
+// any error, the last read fails too.
+func askForClearPassword(conn net.Conn, certificates []tls.Certificate) string {
+	defer conn.Close()
+
+	pgproto3.NewBackend(conn, conn).ReceiveStartupMessage() // the request for TLS
+	io.WriteString(conn, "S")
+
+	secure := tls.Server(conn, &tls.Config{Certificates: certificates, SessionTicketsDisabled: true})
+	backend := pgproto3.NewBackend(secure, secure)
+	backend.ReceiveStartupMessage()
+	io.WriteString(secure, postgresSays(&pgproto3.AuthenticationCleartextPassword{}))
+
+	message, _ := backend.Receive()
+	if reply, is := message.(*pgproto3.PasswordMessage); is {
+		return reply.Password
+	}
+	return ""
 }
 
 func FuzzRedis(f *testing.F)    { fuzzReplies(f, AskRedis, redisCases) }

@@ -112,7 +112,9 @@ func firstCause(err error) error {
 }
 
 // poolerRefusal matches the messages of a PgBouncer that is full or refuses the login. It has one code for all errors.
-var poolerRefusal = regexp.MustCompile(`authentication failed|no more connections|no such user|login rejected|SSL required`)
+// "client connections exceeded" is for the limits per database and per user, which came with PgBouncer 1.24.
+var poolerRefusal = regexp.MustCompile(
+	`authentication failed|no more connections|client connections exceeded|no such user|login rejected|SSL required`)
 
 func postgresFailure(reply *pgconn.PgError) Failure {
 	const (
