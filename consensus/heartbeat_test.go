@@ -36,6 +36,36 @@ func TestDeposedLeaderAppendsNothingInItsSuccessorsTerm(t *testing.T) {
 	})
 }
 
+// A candidate's main loop counts votes. If a heartbeat made it a follower beside that loop, it could still win them, and
+// lead in a term that has a leader already.
+func TestOnlyAFollowerOfTheTermTakesTheFastPath(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		leader := c.leader()
+		follower, candidate := c.others(leader)[0], c.others(leader)[1]
+
+		c.isolate(candidate, true)
+		testwait.Until(t, "the candidacy", func() bool { return candidate.raft.Load().State() == raft.Candidate })
+
+		for _, row := range []struct {
+			name       string
+			member     *member
+			termsAhead uint64
+			want       bool
+		}{
+			{"a follower", follower, 0, true},
+			{"a follower of an earlier term", follower, 1, false},
+			{"a candidate", candidate, 0, false},
+			{"the leader", leader, 0, false},
+		} {
+			term := row.member.raft.Load().CurrentTerm() + row.termsAhead
+			if got := (transportHost{row.member.Replica}).FollowsIn(term); got != row.want {
+				t.Errorf("%s takes the fast path: %t, want %t", row.name, got, row.want)
+			}
+		}
+	})
+}
+
 // elect makes a member the leader, as the last step of a transfer does.
 func (c *cluster) elect(m *member) {
 	c.t.Helper()

@@ -35,14 +35,17 @@ func esmRow(health catalog.Status) command.Command {
 	return row
 }
 
-// coverageSteps are the words of the stories below. The agent "a" is the only one that may probe.
+// coverageSteps are the words of the stories below. The agent "a" is the only one that probes. The agent
+// "b" only has a row, so it can be assigned a check, and never reports.
 var coverageSteps = map[string]func(*testCluster){
 	"register":      registers(func(*catalog.Check) {}),
 	"write":         registers(func(c *catalog.Check) { c.Output = "from a program" }),
 	"no-definition": registers(func(c *catalog.Check) { c.Definition = nil }),
+	"want-two":      registers(func(c *catalog.Check) { c.Definition.Observers = 2 }),
 	"script":        registers(func(c *catalog.Check) { c.Definition.Foreign = &catalog.ForeignCheck{Why: "a script"} }),
 
 	"enable":    applies(func() command.Command { return withCapacity("1") }),
+	"enable-b":  applies(func() command.Command { return agentRow("b", catalog.Passing) }),
 	"disable":   applies(func() command.Command { return withCapacity("0") }),
 	"fail":      applies(func() command.Command { return agentRow("a", catalog.Critical) }),
 	"leave":     applies(func() command.Command { return &command.Deregister{Node: "a"} }),
@@ -82,6 +85,7 @@ func TestUnobserved(t *testing.T) {
 
 		{"an agent probes", "enable register probe", "", false},
 		{"its first probe is due", "register enable", "", false},
+		{"one abstains, and the other's first probe is due", "enable enable-b want-two abstain", "", false},
 		{"it returns", "enable register probe fail enable", "", false},
 		{"there is no definition", "no-definition", "", false},
 		{"the node has an agent", "register own-agent", "", false},
