@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,29 @@ func TestAPathIsRefusedWhereItCannotWork(t *testing.T) {
 	} {
 		if len(problems) != 1 || !strings.HasPrefix(problems[0].Error(), want) {
 			t.Errorf("got %q, want one problem that begins with %q", problems, want)
+		}
+	}
+}
+
+func TestTLSKeysWithoutTLSGetAWarning(t *testing.T) {
+	const address = "db.example:443"
+
+	for _, c := range []struct {
+		name  string
+		check CheckDefinition
+		want  string // empty: no warning
+	}{
+		{"tcp with a CA", CheckDefinition{TCP: address, TLSCAFile: "ca.pem"}, `add "tcp_use_tls": true`},
+		{"tcp with a certificate", CheckDefinition{TCP: address, TLSCertFile: "me.pem"}, `add "tcp_use_tls": true`},
+		{"grpc with a name", CheckDefinition{GRPC: address, TLSServerName: "db"}, `add "grpc_use_tls": true`},
+		{"the switch of the other kind", CheckDefinition{GRPC: address, TLSServerName: "db", TCPUseTLS: true}, "grpc_use_tls"},
+		{"tcp with TLS", CheckDefinition{TCP: address, TLSCAFile: "ca.pem", TCPUseTLS: true}, ""},
+		{"grpc with TLS", CheckDefinition{GRPC: address, TLSServerName: "db", GRPCUseTLS: true}, ""},
+		{"only tls_skip_verify", CheckDefinition{TCP: address, TLSSkipVerify: true}, ""},
+	} {
+		got := c.check.Warnings()
+		if (len(got) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(got.Err()), c.want) {
+			t.Errorf("%s: got the warnings %v, want %q", c.name, got, c.want)
 		}
 	}
 }
