@@ -59,20 +59,42 @@ func TestAgentCheck(t *testing.T) {
 	t.Parallel()
 	data, config := t.TempDir(), t.TempDir()
 	flags := []string{"-config-dir", config, "-data-dir", data, "-bind", "127.0.0.1", "-server", "-bootstrap"}
-	check := func(text string, want int) {
+	check := func(text string, want int, says ...string) {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(config, "a.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, stderr, code := consoletest.Run(t, program, "", nil, append([]string{"agent", "-check"}, flags...)...); code != want {
+
+		_, stderr, code := consoletest.Run(t, program, "", nil, append([]string{"agent", "-check"}, flags...)...)
+		if code != want {
 			t.Errorf("%s: exit code %d, want %d: %s", text, code, want, stderr)
+		}
+		for _, part := range says {
+			if !strings.Contains(stderr, part) {
+				t.Errorf("%s: the error lacks %q: %s", text, part, stderr)
+			}
 		}
 	}
 	const typo = `{"service": {"name": "web", "prot": 80}}`
 	check(typo, 1) // a first start
 	check(`{"service": {"name": "web"}}`, 0)
-	startProcess(t, flags...)
+	running := startProcess(t, flags...)
 	check(typo, 0)
+
+	// The service "app" is in no file, so a check with a header cannot follow it.
+	env := map[string]string{"MUSTER_HTTP_ADDR": running.http}
+	if _, stderr, code := consoletest.Run(t, program, "", env, "services", "register", "-name", "app", "-port", "80"); code != 0 {
+		t.Fatal(stderr)
+	}
+	const (
+		probe  = `"check": {"id": "app-up", "service_id": "app", "http": "/health", "interval": "1h"`
+		header = `, "header": {"Accept": ["text/plain"]}}`
+	)
+	check(`{`+probe+header+`}`, 1, `check "app-up"`, "define it in one", "write a whole URL")
+	check(`{`+probe+header+`, "service": {"name": "app", "port": 80}}`, 0)
+	check(`{`+strings.Replace(probe, "/health", "http://127.0.0.1/health", 1)+header+`}`, 0)
+	check(`{`+probe+`}}`, 0)
+
 	check(`{"acl": {"enabld": true}}`, 1)
 	check(`{"serf_lan": "10.255.255.254"}`, 1) // no address of this host
 	check(`{"node_id": "11111111-2222-3333-4444-555555555555"}`, 1)

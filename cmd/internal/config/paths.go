@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -28,17 +29,42 @@ func (b *builder) checkPaths() {
 			case known:
 				b.definition(s, p.at, !s.invalid(p.at), service.ValidateCheck(&p.def))
 				b.checkSecretsHost(s, p.at, &service, &p.def)
-			case p.def.HasOnlyPath() && p.def.SendsSecret():
-				why := fmt.Sprintf("the check has only a path and may send a secret, so it is critical unless a file "+
-					"defines service %q; define it in one, or write a whole URL", p.def.ServiceID)
-				b.warn(s.pos.Problem(p.at+".http", why).Error())
-			case p.def.FollowsService() && p.def.SendsSecret():
-				why := fmt.Sprintf("the check may send a secret, so it is critical unless a file defines service %q; "+
-					"define it in one", p.def.ServiceID)
-				b.warn(s.pos.Problem(p.at+"."+p.def.Type(), why).Error())
+			case needsServiceInFile(&p.def):
+				b.warn(s.pos.Problem(p.at+"."+p.def.Type(), whyServiceIsNeeded(&p.def)).Error())
 			}
 		}
 	}
+}
+
+// needsServiceInFile reports whether the agent's store refuses to run a file's check unless a file defines its service too.
+func needsServiceInFile(c *catalog.CheckDefinition) bool {
+	return c.ServiceID != "" && c.FollowsService() && c.SendsSecret()
+}
+
+func whyServiceIsNeeded(c *catalog.CheckDefinition) string {
+	if c.HasOnlyPath() {
+		return fmt.Sprintf("the check has only a path and may send a secret, so it is critical unless a file "+
+			"defines service %q; define it in one, or write a whole URL", c.ServiceID)
+	}
+	return fmt.Sprintf("the check may send a secret, so it is critical unless a file defines service %q; "+
+		"define it in one", c.ServiceID)
+}
+
+// StrandedChecks returns an error that names each check which the agent would keep critical, because no file defines
+// its service. It returns nil if there is none.
+func (c *Config) StrandedChecks() error {
+	inFiles := map[string]bool{}
+	for _, service := range c.Services {
+		inFiles[service.Normalize().ID] = true
+	}
+
+	var stranded []error
+	for _, check := range c.Checks {
+		if needsServiceInFile(&check) && !inFiles[check.ServiceID] {
+			stranded = append(stranded, fmt.Errorf("check %q: %s", check.Normalize().ID, whyServiceIsNeeded(&check)))
+		}
+	}
+	return errors.Join(stranded...)
 }
 
 // checkSecretsHost refuses a check that would follow its service to a name that muster answers itself. Whoever may
