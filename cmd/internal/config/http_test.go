@@ -2,6 +2,7 @@ package config
 
 import (
 	"io/fs"
+	"math"
 	"os"
 	"os/user"
 	"strconv"
@@ -43,5 +44,13 @@ func TestSocketOwners(t *testing.T) {
 		if _, err := s.File(); err == nil || !strings.HasPrefix(err.Error(), "unix_sockets.") {
 			t.Errorf("%+v: %v", s, err)
 		}
+	}
+}
+
+func TestANegativeLimitOfConnectionsMeansNone(t *testing.T) {
+	cfg, problems := built([]byte(`{"limits": {"http_max_conns_per_client": -5, "rpc_max_conns_per_client": -1}}`))
+
+	if l := cfg.Limits; len(problems) > 0 || l.HTTPMaxConnsPerClient != -1 || l.RPCMaxConnsPerClient != math.MaxInt {
+		t.Errorf("the limits are %+v, and the problems %v; want no limit and no problem", l, problems)
 	}
 }

@@ -20,6 +20,7 @@ func TestConfigWatches(t *testing.T) {
 		`{"watches": [{"type": "nodes", "handler_type": "http"}]}`:                                                                `watches[0].http_handler_config.path: "" is not a URL`,
 		`{"watches": [{"type": "nodes", "handler_type": "http", "http_handler_config": {"path": "http://h", "method": "a b"}}]}`:  `watches[0].http_handler_config.method: `,
 		`{` + on + `"watches": [{"type": "nodes", "args": ["x"]}, {"type": "nodes", "handler_type": "script", "args": ["x"]}]}`:   `watches[1].type: this watch is defined twice`,
+		`{"watches": [{"type": "nodes", "handler_type": "http", "http_handler_config": {"path": "h/?key=s3cret"}}]}`:              `"h/?key=<hidden>" is not a URL`,
 		`{"watches": [{"type": "nodes", "handler": "echo"}]}`:                                                                     `watches[0].args: script handlers are off`,
 		`{"watches": [{"type": "connect_roots", "handler_type": "http", "http_handler_config": {"path": "http://127.0.0.1:1"}}]}`: `watches[0].type: "connect_roots" is not one of`,
 	} {
