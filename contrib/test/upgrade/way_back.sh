@@ -16,6 +16,7 @@ way_back() {
   restore_what_is_newer
   finish_queries "${ip[c1]}"
 
+  expect_local_state
   expect_price
   expect_no_alarm c1
 }
@@ -57,6 +58,7 @@ prepare_and_upgrade() {
 }
 
 change_after_upgrade() {
+  local host
   step 'the cluster is used'
   at s1 kv delete deleted
   is true write_json s1 "/v1/kv/released?release=$old_session" 1
@@ -67,6 +69,14 @@ change_after_upgrade() {
   add_service c2 late
   enroll_host c2 "$(client_invitation s1)"
   is "${ip[c2]}" query c1 late.service
+
+  step 'servers get registrations over HTTP, and maintenance'
+  for host in s1 s2; do
+    at $host services register -name "on-$host"
+    at $host services register -name "drained-on-$host"
+    at $host maint -enable -service "drained-on-$host"
+  done
+  at s3 maint -enable
 }
 
 save_what_is_newer() {
@@ -87,6 +97,7 @@ found_old_cluster_again() {
     halt_host $host
     mkdir -m 700 "$tmp/$host.upgraded"
     mv "$tmp/$host"/* "$tmp/$host.upgraded"
+    cp -a "$tmp/$host.upgraded/local" "$tmp/$host"
   done
 
   set_up_host s1 init -snapshot "$work/before.snap" -gossip-key-file "$work/keyring.json" </dev/null
@@ -103,6 +114,18 @@ restore_what_is_newer() {
 
   is 1 count_tokens revoked
   at_old s1 acl token delete -id "$old_token"
+}
+
+count_maintenance() { read_json c1 "/v1/health/node/$1" 'map(select(.CheckID | test("_maintenance"))) | length'; }
+
+expect_local_state() {
+  local host
+  step 'the servers have kept their registrations and their maintenance'
+  for host in s1 s2; do is "${ip[$host]}" query c1 "on-$host.service"; done
+  for host in s1 s2 s3; do is 1 count_maintenance $host; done
+
+  at_old s3 maint -disable
+  for host in s1 s2; do at_old $host maint -disable -service "drained-on-$host"; done
 }
 
 expect_price() {
