@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // A database that is full, or refuses the check's login, turns the probe away. Its callers often still work, because
@@ -69,6 +70,6 @@ func (c *check) reportTurnedAway(res Result, isRepeated bool) {
 		c.slowness.turnedAway(now)
 	}
 
-	c.output = res.Output
+	c.output = health.TurnedAwayOutput(res.Output)
 	c.reportOrLog("", c.output, now)
 }

@@ -312,7 +312,7 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	}
 	switch {
 	case is.Late && (!from.Late || is.Flaky != from.Flaky):
-		e.Detail = join(e.Detail, health.WorstCause(now.checks).Describe())
+		e.Detail = join(e.Detail, health.DescribeLateness(now.checks))
 	case from.Late && !is.Late && e.Detail == "":
 		e.Detail = "no longer slow or flaky"
 	}

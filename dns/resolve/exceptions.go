@@ -67,7 +67,7 @@ func whyExceptional(checks []*catalog.Check, late bool, verdict health.Verdict) 
 	case verdict.Kept(), verdict == health.NotPassing, verdict == health.NotReporting:
 		return verdict.Describe()
 	case late:
-		return health.WorstCause(checks).Describe()
+		return health.DescribeLateness(checks)
 	}
 
 	failing := slices.DeleteFunc(slices.Clone(checks), func(c *catalog.Check) bool { return c.Status.Healthy() })

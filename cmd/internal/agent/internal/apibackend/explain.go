@@ -136,9 +136,9 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	case c.OutOfReach && out.In:
 		out.Why = "this agent cannot reach its host, but no others can take its place"
 	case c.Late && out.In:
-		out.Why = health.WorstCause(c.Checks).Describe() + ", but too few others are known to do better"
+		out.Why = health.DescribeLateness(c.Checks) + ", but too few others are known to do better"
 	case out.Verdict == string(health.Overdue):
-		out.Why = health.WorstCause(c.Checks).Describe() + ", and enough others can take over"
+		out.Why = health.DescribeLateness(c.Checks) + ", and enough others can take over"
 	}
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
