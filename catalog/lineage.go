@@ -78,7 +78,11 @@ import (
 // Level 9 adds:
 //   - the cause of a late check. A slow instance yields to a flaky one, and the zone serial follows that
 //   - the condition of the maintenance that follows a drain
-const Level = 9
+//
+// Level 10 adds:
+//   - tag rules for a single primary, whose tag goes only to an instance that has been a replica under the last holder
+//   - the command that gives such a tag to another instance by force
+const Level = 10
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
 func RequireKnownLevel(level int) error {
@@ -122,6 +126,10 @@ const LevelRoles = 6
 
 // LevelBreaks is the level from which the end of a claim to an exclusive tag is a failure, and no resignation.
 const LevelBreaks = 7
+
+// LevelSinglePrimary is the level that adds tag rules for a single primary. A lower level drops the fields of such a
+// rule, so the state does not need to compare levels before it follows them.
+const LevelSinglePrimary = 10
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5

@@ -18,7 +18,30 @@ type TagRuleDefinition struct {
 	Lock string `key:"lock" json:",omitempty"`
 	// Exclusive gives the tag to at most one of the service's instances that set it.
 	Exclusive bool `key:"exclusive" json:",omitempty"`
+	// SinglePrimary says that one instance takes writes and the others are its replicas; see [TagRule.Behind]. Nil has the
+	// same effect as false, but muster may then suggest the key.
+	SinglePrimary *bool `key:"single_primary" json:",omitempty" level:"10"`
 }
+
+// HasSinglePrimary reports whether the rule sets single_primary to true.
+func (r *TagRuleDefinition) HasSinglePrimary() bool {
+	return r.SinglePrimary != nil && *r.SinglePrimary
+}
+
+// MayNeedSinglePrimary reports whether the rule follows the primary of a database, and does not say whether that database
+// has a single primary.
+func (r *TagRuleDefinition) MayNeedSinglePrimary() bool {
+	if r.SinglePrimary != nil || !r.Exclusive || r.Lock != "" || r.Check == nil {
+		return false
+	}
+
+	database := r.Check.Database()
+	return database != nil && database.Role == RolePrimary
+}
+
+// SinglePrimaryAdvice says what to write in a rule for which [TagRuleDefinition.MayNeedSinglePrimary] is true.
+const SinglePrimaryAdvice = `add "single_primary": true to the tag rule on every instance. ` +
+	`Where every node takes writes, as in Galera, write "single_primary": false`
 
 // TagRule is a [TagRuleDefinition] in an instance's row. An instance claims the tag while the conditions hold. The state
 // decides which claims get the tag, and keeps [Instance.Tags] current. So readers of tags need not know about rules.
@@ -48,7 +71,32 @@ type TagRule struct {
 	// HeldIndex is the raft index since which the instance is the holder of an exclusive tag, or 0. The state sets it. It
 	// stays through a break of the claim, while the instance lacks the tag.
 	HeldIndex uint64 `json:",omitempty" level:"7"`
+
+	// SinglePrimary is copied from the definition. The state sets the next two fields only in such a rule.
+	SinglePrimary bool `json:",omitempty" level:"10"`
+	// Epoch names the latest holder of the tag. It stays when that holder's row is deleted.
+	Epoch Epoch `json:",omitzero" level:"10"`
+	// Behind says that the instance has not been seen as a replica during Epoch. It may therefore lack writes, and its
+	// claim does not count.
+	Behind bool `json:",omitempty" level:"10"`
 }
+
+// An Epoch lasts from the grant of an exclusive tag to one instance until its grant to another. The zero value means that
+// no holder is known.
+type Epoch struct {
+	Node  string // of the holder
+	ID    string // of the holder
+	Index uint64 // the raft index of the grant
+}
+
+// BelongsTo reports whether an instance is the holder of the epoch.
+func (e Epoch) BelongsTo(node, id string) bool { return e.ID == id && EqualFold(e.Node, node) }
+
+// KeptOut reports whether the instance claims the tag, and that claim does not count.
+func (r TagRule) KeptOut() bool { return r.Behind && r.ClaimIndex != 0 }
+
+// Denies reports whether the instance runs, and answers that it does not have the role.
+func (r TagRule) Denies() bool { return r.Failing && !r.Down }
 
 // SurvivesBreaks reports whether a holder keeps its place when its claim ends. With a lock it does not, because the
 // lock already says who has the role.
@@ -125,7 +173,7 @@ func (i *Instance) defined() *Instance {
 	plain := *i
 	plain.Tags, plain.TagRules = i.FixedTags(), slices.Clone(i.TagRules)
 	for n, r := range plain.TagRules {
-		plain.TagRules[n] = TagRule{Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive}
+		plain.TagRules[n] = TagRule{Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive, SinglePrimary: r.SinglePrimary}
 	}
 	return &plain
 }
@@ -151,7 +199,9 @@ func (d *ServiceDefinition) KeepsTagRules(old *Instance, replaceChecks bool) boo
 // tagRules converts the definitions to rules whose checks have not passed yet.
 func (d *ServiceDefinition) tagRules() (rules []TagRule) {
 	for _, r := range d.TagRules {
-		rules = append(rules, TagRule{Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive, Failing: r.Check != nil})
+		rules = append(rules, TagRule{
+			Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive, SinglePrimary: r.HasSinglePrimary(), Failing: r.Check != nil,
+		})
 	}
 	return rules
 }
@@ -209,6 +259,7 @@ func (r *TagRuleDefinition) validate() Problems {
 	case !utf8.ValidString(r.Lock):
 		p.add("lock", "is not UTF-8")
 	}
+	r.validateSinglePrimary(&p)
 	if r.Check == nil {
 		if r.Lock == "" && !r.Exclusive {
 			p.add("", "needs check, lock or exclusive; a tag without conditions belongs in tags")
@@ -223,4 +274,16 @@ func (r *TagRuleDefinition) validate() Problems {
 		}
 	}
 	return p
+}
+
+func (r *TagRuleDefinition) validateSinglePrimary(p *Problems) {
+	switch {
+	case !r.HasSinglePrimary():
+	case r.Lock != "":
+		p.add("single_primary", "cannot be combined with lock, which already decides who is the primary; remove one of the two")
+	case !r.Exclusive:
+		p.add("single_primary", `needs "exclusive": true in the same rule`)
+	case r.Check == nil:
+		p.add("single_primary", "needs a check in the same rule, which tells the primary from its replicas")
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 func TestValidateTagRules(t *testing.T) {
 	type rules = []TagRuleDefinition
+	ttl := &CheckDefinition{TTL: time.Minute}
 	check := func(c CheckDefinition) rules {
 		c.TTL = time.Minute
 		return rules{{Tag: "primary", Check: &c}}
@@ -18,6 +19,11 @@ func TestValidateTagRules(t *testing.T) {
 	}{
 		{ServiceDefinition{TagRules: check(CheckDefinition{})}, ""},
 		{ServiceDefinition{TagRules: rules{{Tag: "a", Lock: "db/leader"}, {Tag: "b", Exclusive: true}}}, ""},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Check: ttl, Exclusive: true, SinglePrimary: new(true)}}}, ""},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Lock: "k", SinglePrimary: new(false)}}}, ""},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Check: ttl, SinglePrimary: new(true)}}}, "tag_rules[0].single_primary"},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Exclusive: true, SinglePrimary: new(true)}}}, "tag_rules[0].single_primary"},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Check: ttl, Lock: "k", Exclusive: true, SinglePrimary: new(true)}}}, "tag_rules[0].single_primary"},
 		{ServiceDefinition{TagRules: rules{{Tag: "a"}}}, "tag_rules[0]"},
 		{ServiceDefinition{TagRules: rules{{Lock: "/k"}}}, "tag_rules[0].tag tag_rules[0].lock"},
 		{ServiceDefinition{TagRules: rules{{Tag: "a", Lock: "k"}, {Tag: "A", Lock: "k"}}}, "tag_rules[1].tag"},

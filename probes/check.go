@@ -184,7 +184,6 @@ func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time)
 func (c *check) report(reply catalog.Status, output string, seen time.Time) error {
 	res := health.Result{Status: c.state.status, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
 	res.Probe = c.lastProbe
-	res.TurnedAway = c.isTurnedAway()
 	res.LateCause = c.lateCause()
 
 	switch {

@@ -17,6 +17,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/pkg/sockets"
 	"muster/probes/database"
 )
@@ -122,6 +123,7 @@ func roleEvent(t *testing.T, w *testCatalog, word string, exclusive bool) {
 		"denies":   func() { reports(catalog.TagRule{Failing: true}, catalog.Passing) },
 		"promoted": func() { reports(catalog.TagRule{Promoted: true}, catalog.Passing) },
 		"dead":     func() { reports(catalog.TagRule{Failing: true, Down: true}, catalog.Critical) },
+		"fenced":   func() { reports(catalog.TagRule{Failing: true, Down: true}, catalog.Passing) },
 		"drained":  func() { w.apply(t, maintenance) },
 		"lost":     func() { w.leaderLost.Store(new(time.Now())) },
 		"found":    func() { w.leaderLost.Store(nil) },
@@ -140,6 +142,7 @@ func TestARoleThatIsTurnedAway(t *testing.T) {
 		"it is promoted before the fence":  {"exclusive primary", "n1-claims n2-denies n2-promoted |", yields},
 		"a former primary claims the role": {"exclusive primary", "n1-claims n2-claims |", keeps},
 		"a former primary boots":           {"exclusive primary", "n1-claims n2-dead | n2-denies n2-claims", keeps},
+		"a fenced former primary opens up": {"exclusive primary", "n1-claims n2-fenced | n2-claims", keeps},
 		"n1 was promoted itself":           {"exclusive primary", "n1-denies n1-promoted |", keeps},
 		"n1 is not the holder":             {"exclusive primary", "n2-claims n1-claims |", yields},
 		"its row is lost":                  {"exclusive primary", "|", yields},
@@ -308,6 +311,33 @@ func TestBrokenHandshakesOfMySQLPause(t *testing.T) {
 			if got := n.dials.Load(); got > 0 {
 				t.Errorf("after %s, the pauses start small again: %d handshakes", c.name, got)
 			}
+		}
+	})
+}
+
+// A denial would make the primary's next login look like a promotion.
+func TestARoleThatYieldsIsNotDenied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var denials, failures atomic.Int32
+		r := newRunner(t, &recorder{}, newTestCatalog(t).State, func(cfg *Config) {
+			cfg.Report = func(_ string, res health.Result) error {
+				if res.Reply == catalog.Critical {
+					denials.Add(1)
+				}
+				if res.Status == catalog.Critical {
+					failures.Add(1)
+				}
+				return nil
+			}
+		})
+
+		// The catalog lacks the instance, so the role yields at the first refusal.
+		r.kinds[catalog.KindRedis] = periodic(databaseTimeout, stateless(databaseProbe("Redis", scriptedDatabase("primary full"))))
+		r.Reconcile([]catalog.CheckDefinition{redisCheck(catalog.TagCheckID("db", "primary"), "primary", time.Second)}, nil)
+		advance(10 * time.Second)
+
+		if failures.Load() == 0 || denials.Load() > 0 {
+			t.Errorf("%d failures, of which %d are denials", failures.Load(), denials.Load())
 		}
 	})
 }

@@ -66,11 +66,12 @@ func ruleOf(i *catalog.Instance, checkID string) catalog.TagRule {
 	return catalog.TagRule{}
 }
 
-// replicasOf returns the instances of a service that run, and do not claim a tag.
+// replicasOf returns the instances of a service that run, and deny the role of a tag. A former primary that refuses its
+// check's login is not among them, although its health check may still pass.
 func replicasOf(snap *state.Snapshot, service, tag string) map[server]bool {
 	replicas := map[server]bool{}
 	for _, e := range snap.Entries(service) {
-		if e.Instance.TagRule(tag).Failing && passesItsChecks(e) {
+		if e.Instance.TagRule(tag).Denies() && passesItsChecks(e) {
 			replicas[serverOf(e.Instance)] = true
 		}
 	}

@@ -277,3 +277,12 @@ type AgentSamples struct {
 
 // WarningHeader is set on the response to a change that succeeded, but has a flaw that the caller should know.
 const WarningHeader = "X-Muster-Warning"
+
+// ForcedPrimary is the response to PUT /v1/agent/service/force-primary/{id}. The instance now has the tag.
+type ForcedPrimary struct {
+	Service string
+	Node    string
+	ID      string
+	Tag     string
+	Already bool // the instance had the tag before the request, so nothing has changed
+}

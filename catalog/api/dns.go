@@ -90,6 +90,10 @@ type ExplainedName struct {
 	Outdated []string `json:",omitempty"`
 	// Conflicts names the instances that claim the same exclusive tag.
 	Conflicts []string `json:",omitempty"`
+	// KeptOut describes the instances that claim a tag, but that single_primary keeps from getting it.
+	KeptOut []string `json:",omitempty"`
+	// Unprotected says where single_primary is not active yet, and which instances lack it although others have it.
+	Unprotected []string `json:",omitempty"`
 	// LocalKept of LocalOf instances are in LocalWithin, which is this agent's zone or region and has enough instances.
 	LocalKept   int    `json:",omitempty"`
 	LocalOf     int    `json:",omitempty"`
@@ -153,6 +157,8 @@ type ExplainedInstance struct {
 	LoopbackOnly string `json:",omitempty"`
 	// StrayTarget is the address of another instance, if the health checks probe only others. Only its own agent knows.
 	StrayTarget string `json:",omitempty"`
+	// HasTagRule says that the instance has a rule for a tag of the name.
+	HasTagRule bool `json:",omitempty"`
 	// TagChecks are the checks of the instance's tag rules. Only its own agent knows them.
 	TagChecks []ExplainedTagCheck `json:",omitempty"`
 }

@@ -65,6 +65,22 @@ func (c *Client) DeregisterService(ctx context.Context, id string) error {
 	return err
 }
 
+// ForcePrimary gives the tag of a rule with single_primary to an instance of the agent, even if that instance may lack
+// writes. tag may be empty if the instance has only one such rule. It fails while a healthy instance has the tag.
+func (c *Client) ForcePrimary(ctx context.Context, id, tag string) (*api.ForcedPrimary, error) {
+	query := url.Values{}
+	if tag != "" {
+		query.Set("tag", tag)
+	}
+
+	var out api.ForcedPrimary
+	call := apiCall{method: http.MethodPut, path: "/v1/agent/service/force-primary/", name: id, query: query}
+	if err := c.decode(ctx, call, &out); err != nil {
+		return nil, err
+	}
+	return &out, nil
+}
+
 // SetMaintenance turns maintenance on or off for an instance of the agent, or for its node if the ID is empty. The
 // reason may be empty. Maintenance ends by itself after the duration, unless that is 0.
 func (c *Client) SetMaintenance(ctx context.Context, serviceID string, on bool, reason string, duration time.Duration) error {

@@ -76,6 +76,17 @@ type GrantTag struct {
 	FailedIndex  uint64 `json:",omitempty"` // identifies the holder's failure
 }
 
+// ForcePrimary gives the tag of a single primary to an instance that claims it, even if that instance is behind. It fails
+// with Conflict while a healthy instance has the tag. It requires level 10.
+//
+// The command either moves the tag or changes nothing, so it cannot stay armed for a later failover. Nor can a copy that
+// arrives late: if the service has changed since the sender looked, the Result is not OK.
+type ForcePrimary struct {
+	Node, ID     string
+	Tag          string
+	ServiceIndex uint64 // the query index of the instance's service, as the sender saw it
+}
+
 // AdvanceTransitions expires recorded failures and advances slow starts.
 type AdvanceTransitions struct {
 	Transitions []TransitionRef `json:"Turns"`

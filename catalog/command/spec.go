@@ -61,6 +61,7 @@ func (*Observe) Spec() Spec            { return Spec{10, always, FromAgents, ByR
 func (*AdvanceTransitions) Spec() Spec { return Spec{30, always, FromServers, OperatorWrite, Free} }
 func (*LiftBrake) Spec() Spec          { return Spec{31, always, FromAgents, OperatorWrite, Free} }
 func (*GrantTag) Spec() Spec           { return Spec{33, Roles, FromServers, OperatorWrite, Free} }
+func (*ForcePrimary) Spec() Spec       { return Spec{34, SinglePrimaries, FromAgents, ByRows, Free} }
 func (*SetHold) Spec() Spec            { return Spec{35, Holds, FromAgents, ByRows, Queued} }
 func (*LiftHold) Spec() Spec           { return Spec{36, Holds, FromAgents, ByRows, Free} }
 func (*UpdateCoordinates) Spec() Spec  { return Spec{50, always, FromAgents, ByRows, Free} }
@@ -136,7 +137,7 @@ func All() []Command {
 	return []Command{
 		&Batch{}, &Once{},
 		&Register{}, &Deregister{}, &SetStatus{}, &Observe{}, &AdvanceTransitions{}, &LiftBrake{}, &GrantTag{},
-		&SetHold{}, &LiftHold{}, &UpdateCoordinates{},
+		&ForcePrimary{}, &SetHold{}, &LiftHold{}, &UpdateCoordinates{},
 		&SetKey{}, &DeleteKey{}, &CreateSession{}, &DestroySession{}, &EndDelays{}, &Txn{},
 		&FireEvent{}, &SetPreparedQuery{}, &DeletePreparedQuery{},
 		&SetAutopilot{}, &SetLineage{}, &SetLevel{}, &SetDatacenters{}, &SetFailover{},

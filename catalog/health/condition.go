@@ -132,8 +132,6 @@ type Result struct {
 	Reply catalog.Status
 	// Restarted says that the target's listening socket has changed since the last result. Only checks of tags set it.
 	Restarted bool
-	// TurnedAway says that a database runs, but has not let the probe in.
-	TurnedAway bool
 	// Probe is zero for a check that is not probed at an interval.
 	Probe catalog.LastProbe
 }

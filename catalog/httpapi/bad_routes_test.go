@@ -293,6 +293,8 @@ PUT /v1/agent/service/deregister/ => 400 id is missing from the path
 PUT /v1/agent/service/maintenance/web => 400 enable: set enable=true or enable=false
 PUT /v1/agent/service/maintenance/web?enable=x => 400 enable: "x" is neither true nor false
 PUT /v1/agent/service/maintenance/?enable=true => 400 id is missing from the path
+PUT /v1/agent/service/force-primary/ => 400 id is missing from the path
+PUT /v1/agent/service/force-primary/nothing => 404 the catalog has no instance "nothing" on node "n1". Ask the agent on the instance's host; a service's name is not its id
 PUT /v1/agent/service/maintenance/web?enable=true&expires=soon => 400 expires: invalid duration "soon", write it as 10m
 GET /v1/agent/health/service/id/ => 400 id is missing from the path
 GET /v1/agent/health/service/name/ => 400 name is missing from the path

@@ -429,6 +429,7 @@ const matrix = `
 ----..--. PUT /v1/agent/service/deregister/web-1
 ----.---. PUT /v1/agent/service/deregister/web-2
 ----..--. PUT /v1/agent/service/maintenance/web-1?enable=true
+----..--. PUT /v1/agent/service/force-primary/web
 ---...--. GET /v1/agent/health/service/id/web-1
 ---..---. GET /v1/agent/health/service/id/web-2
 ---...--. GET /v1/agent/health/service/name/web

@@ -72,9 +72,7 @@ func (s *Store) roleAfter(old *trackedCheck, res health.Result) roleState {
 	case catalog.Passing: // the check needs more successes in a row
 	case "":
 		r.denied = time.Time{}
-		// A primary that is fenced after the promotion has resigned, as if it were demoted. But it has been no replica, so
-		// its next pass is no promotion.
-		r.Denies = res.TurnedAway
+		r.Denies = false
 	default:
 		r.denied = res.Seen
 		r.DeniedIndex = index

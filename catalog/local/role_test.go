@@ -19,7 +19,6 @@ func reportAll(t *testing.T, s *Store, script string, before func()) {
 	}{
 		"denies":   {primaryCheck, health.Result{Status: catalog.Critical, Reply: catalog.Critical}},
 		"silent":   {primaryCheck, health.Result{Status: catalog.Critical}},
-		"fenced":   {primaryCheck, health.Result{Status: catalog.Critical, TurnedAway: true}},
 		"nearly":   {primaryCheck, health.Result{Status: catalog.Critical, Reply: catalog.Passing}},
 		"still":    {primaryCheck, health.Result{Status: catalog.Passing}},
 		"passes":   {primaryCheck, health.Result{Status: catalog.Passing, Reply: catalog.Passing}},
@@ -56,8 +55,6 @@ func TestWhatAnAgentReportsOfARole(t *testing.T) {
 		"up passes passes silent":        {PassedIndex: 13, Failing: true, Down: true},
 		"up passes still still silent":   {PassedIndex: 12, Failing: true, Down: true},
 		"up passes denies denies":        {PassedIndex: 12, Failing: true},
-		"up passes fenced":               {PassedIndex: 12, Failing: true},
-		"up passes fenced passes":        {PassedIndex: 12},
 		"up passes down denies":          {PassedIndex: 12, Failing: true, Down: true},
 		"up denies passes restarts":      {PassedIndex: 13},
 		"up denies passes silent passes": {PassedIndex: 13},

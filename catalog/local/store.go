@@ -417,7 +417,7 @@ func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 	s.mu.Lock()
 	instance, checks := s.instances[id], s.checksOf(id)
 	s.mu.Unlock()
-	if id != "" && !instanceSynced(instance, snap.Instance(node, id)) {
+	if id != "" && !s.instanceSynced(instance, snap.Instance(node, id)) {
 		return false
 	}
 	have := slices.DeleteFunc(snap.ChecksOfInstance(node, id), func(c *catalog.Check) bool { return c.Origin().ByServers() })
@@ -429,12 +429,12 @@ func (s *Store) CheckSynced(snap *state.Snapshot, id string) bool {
 	node, c := s.cfg.Node().Name, s.Check(id)
 	if c != nil && catalog.IsTagCheck(id) {
 		have := snap.Instance(node, c.ServiceID)
-		return have != nil && (len(have.TagRules) == 0 || instanceSynced(s.Instance(c.ServiceID), have)) // older servers drop the rules
+		return have != nil && (len(have.TagRules) == 0 || s.instanceSynced(s.Instance(c.ServiceID), have)) // older servers drop the rules
 	}
 	return checkSynced(snap, node, id, c)
 }
 
-func instanceSynced(want, have *catalog.Instance) bool {
+func (s *Store) instanceSynced(want, have *catalog.Instance) bool {
 	if want == nil || have == nil {
 		return want == have
 	}
@@ -443,7 +443,7 @@ func instanceSynced(want, have *catalog.Instance) bool {
 		w.Tags = have.Tags
 		want = &w
 	}
-	return sameInstance(want, have)
+	return sameInstance(s.awaitable(want), s.awaitable(have))
 }
 
 func checkSynced(snap *state.Snapshot, node, id string, want *catalog.Check) bool {

@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/levels"
 )
 
 // The check of a tag rule is stored, probed and resumed like any other. But it is no part of its instance's health, and
@@ -72,6 +73,32 @@ func (s *Store) TagChecks() []*catalog.Check { return s.checksWhere(catalog.IsTa
 // TagChecks implements httpapi.Registrations.
 func (r *Registrar) TagChecks() []*catalog.Check { return r.store.TagChecks() }
 
+// MayNeedSinglePrimary returns the sorted IDs of the instances that have a rule for which muster suggests single_primary.
+func (s *Store) MayNeedSinglePrimary() (ids []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for id, registered := range s.table.services {
+		for _, rule := range registered.def.TagRules {
+			if rule.MayNeedSinglePrimary() {
+				ids = append(ids, id)
+				break
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// awaitable returns an instance without the fields that the servers drop at the cluster's level. A caller that waited
+// for those fields would always wait until its timeout. i may be nil.
+func (s *Store) awaitable(i *catalog.Instance) *catalog.Instance {
+	if i == nil || len(i.TagRules) == 0 || s.cfg.HasLevel == nil || s.cfg.HasLevel(catalog.LevelSinglePrimary) {
+		return i
+	}
+	return levels.At(catalog.LevelSinglePrimary-1, i)
+}
+
 func (s *Store) requireTagRules() error {
 	if s.cfg.RequireTagRules == nil {
 		return nil
@@ -114,11 +141,16 @@ func (r reportedRules) record(written map[string]*catalog.Instance) {
 	}
 }
 
-// lackBreak reports whether a claim of an instance has had a break since the servers last accepted its rules.
+// lackBreak reports whether a claim of an instance has had a break since the servers last accepted its rules, or whether
+// the cause of a break has changed. Only the cause tells a replica from a database that is down.
 func (r reportedRules) lackBreak(want *catalog.Instance) bool {
 	reported := catalog.Instance{TagRules: r[want.ID]}
 	return slices.ContainsFunc(want.TagRules, func(rule catalog.TagRule) bool {
-		return rule.SurvivesBreaks() && rule.PassedIndex != reported.TagRule(rule.Tag).PassedIndex
+		was := reported.TagRule(rule.Tag)
+		if rule.Down != was.Down {
+			return true
+		}
+		return rule.SurvivesBreaks() && rule.PassedIndex != was.PassedIndex
 	})
 }
 

@@ -296,6 +296,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyEndDelays(t, c)
 	case *command.FireEvent:
 		return applyFireEvent(t, c)
+	case *command.ForcePrimary:
+		return applyForcePrimary(t, c)
 	case *command.GrantTag:
 		return applyGrantTag(t, c)
 	case *command.LiftBrake:

@@ -14,6 +14,8 @@ type roleAgents struct {
 	old   bool // they lack the fields of level 7
 	rules map[string]catalog.TagRule
 	away  map[string]uint64 // the index of an agent's copy, while it reaches no server
+
+	hasKey func(node string) bool // its rule has single_primary; nil means on no node
 }
 
 // play takes a step such as "a crashes", or one of [tagStep].
@@ -59,6 +61,7 @@ func (r *roleAgents) play(t *testing.T, step string) {
 	}
 	if !away {
 		rule.Exclusive = true
+		rule.SinglePrimary = r.hasKey != nil && r.hasKey(node)
 		apply(t, r.state, logged(t, db(node, rule)))
 	}
 }

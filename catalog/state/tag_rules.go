@@ -103,6 +103,8 @@ func (t *tables) holdsLock(node, key string) bool {
 
 // settleRole moves an exclusive tag if that needs no wait. It wakes the leader, which keeps the time of the other moves.
 func (t *tx) settleRole(role tags.Role) {
+	t.markEpoch(role)
+
 	contest := t.contest(role)
 	if heir, wait := contest.Decide(t.level); wait == tags.AtOnce {
 		t.grant(contest, heir)
@@ -130,6 +132,7 @@ func (t *tx) grant(contest tags.Contest, heir *tags.Claimant) {
 		t.putAndSendInstance(tags.Replaced(contest.Holder.Instance, contest.Tag))
 	}
 	t.putAndSendInstance(tags.Granted(heir.Instance, contest.Tag, t.index, t.level))
+	t.markEpoch(contest.Role)
 }
 
 // contends reports whether a rule claims an exclusive tag, or is that of a holder whose claim is broken.
@@ -239,7 +242,7 @@ func sizeOfInstance(i *catalog.Instance, hashed int) Stored {
 
 func sizeOfTagRules(rules []catalog.TagRule) (size int) {
 	for _, r := range rules {
-		size += 64 + len(r.Tag) + len(r.Lock)
+		size += 64 + len(r.Tag) + len(r.Lock) + len(r.Epoch.Node) + len(r.Epoch.ID)
 	}
 	return size
 }

@@ -60,6 +60,11 @@ const (
 	HeldHere     Int      = "catalog.held_here"   // missing if there are none
 	TagConflicts Text     = "catalog.tag_conflicts"
 
+	// These are missing if there is nothing to say.
+	SinglePrimaryInactive  Text = "catalog.single_primary_inactive"  // why the key has no effect on instances of this agent
+	SinglePrimaryGaps      Text = "catalog.single_primary_gaps"      // instances that lack it, although others have it
+	SinglePrimarySuggested Text = "catalog.single_primary_suggested" // instances of this agent that may need it
+
 	Level         Int  = "catalog.level"        // only on servers
 	MaxLevel      Int  = "catalog.max_level"    // only while that setting keeps the level from rising
 	NewestLevel   Int  = "catalog.newest_level" // comes with MaxLevel

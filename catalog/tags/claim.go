@@ -1,5 +1,5 @@
 // Package tags turns the tag rules of instances into tags. [Registered] and [Settled] keep one instance's claims, and
-// [Contest.Decide] says who gets an exclusive tag.
+// [Contest.Decide] says who gets an exclusive tag. [InEpoch] marks the instances that may not succeed a single primary.
 //
 // All functions are pure. They are rules of the replicated state, so a change needs a new level.
 package tags
@@ -24,6 +24,13 @@ func Registered(sent, stored *catalog.Instance, index uint64, level int) *catalo
 		was := stored.TagRule(r.Tag)
 		r.ClaimIndex = was.ClaimIndex
 		r.HeldIndex = 0
+
+		r.Epoch = catalog.Epoch{}
+		r.Behind = false
+		if r.SinglePrimary {
+			r.Epoch = was.Epoch
+			r.Behind = was.Behind
+		}
 
 		switch {
 		case missedBreak(*r, was):
@@ -116,13 +123,9 @@ func Replaced(i *catalog.Instance, tag string) *catalog.Instance { return withTa
 
 // withTag returns an instance with or without the tag of one of its rules, and sets that rule's HeldIndex.
 func withTag(i *catalog.Instance, tag string, has bool, held uint64) *catalog.Instance {
-	next := *i
-	next.TagRules = slices.Clone(i.TagRules)
-	for n, r := range next.TagRules {
-		if catalog.EqualFold(r.Tag, tag) {
-			next.TagRules[n].HeldIndex = held
-		}
-	}
+	rule := i.TagRule(tag)
+	rule.HeldIndex = held
+	next := withRule(i, rule)
 
 	next.Tags = i.TagsWith(func(r catalog.TagRule) bool {
 		if catalog.EqualFold(r.Tag, tag) {
@@ -130,5 +133,17 @@ func withTag(i *catalog.Instance, tag string, has bool, held uint64) *catalog.In
 		}
 		return i.HasTag(r.Tag)
 	})
+	return next
+}
+
+// withRule returns a copy of an instance in which a rule replaces the one for the same tag.
+func withRule(i *catalog.Instance, rule catalog.TagRule) *catalog.Instance {
+	next := *i
+	next.TagRules = slices.Clone(i.TagRules)
+	for n, r := range next.TagRules {
+		if catalog.EqualFold(r.Tag, rule.Tag) {
+			next.TagRules[n] = rule
+		}
+	}
 	return &next
 }

@@ -7,7 +7,8 @@ import (
 	"muster/catalog/health"
 )
 
-// Claimant is an instance that claims a role, or a holder whose claim is broken. It has all that the decision reads.
+// Claimant is an instance with a rule for a role, and has all that the decisions read. A [Contest] has only those that
+// claim the role, and a holder whose claim is broken.
 type Claimant struct {
 	Instance *catalog.Instance
 	Rule     catalog.TagRule
@@ -102,6 +103,8 @@ const (
 // A rival may be a former primary, and a new holder keeps the tag. So the tag moves at once only on evidence that the role
 // has moved.
 func (c Contest) Decide(level int) (heir *Claimant, wait Wait) {
+	c.Rivals = withoutBehind(c.Rivals)
+
 	if successor := c.successor(level); successor != nil {
 		return successor, AtOnce
 	}

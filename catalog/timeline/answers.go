@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/health"
 	"muster/catalog/state"
 )
@@ -151,8 +152,24 @@ func (d *deriver) instance(s step, c *serviceChange) {
 	case !was.In() && is.In():
 		e.Action = api.ActionEnteredDNS
 	}
+	if tag := d.forcedTag(s); tag != "" {
+		e.Detail = join(e.Detail, fmt.Sprintf("got the tag %q by force-primary", tag))
+		e.By = d.by()
+	}
 	e.Kind, e.Service, e.Name, e.Kept = api.HistoryInstance, s.instance().Name, s.instance().ID, is.Kept()
 	d.add(e)
+}
+
+// forcedTag returns the tag that the entry has given to an instance by force, or "".
+func (d *deriver) forcedTag(s step) string {
+	i := s.instance()
+	for _, part := range command.Parts(d.command) {
+		forced, is := part.(*command.ForcePrimary)
+		if is && forced.ID == i.ID && catalog.EqualFold(forced.Node, i.Node) {
+			return forced.Tag
+		}
+	}
+	return ""
 }
 
 // bystanders derives the events of the instances whose verdict has changed, although the entry did not write their rows.

@@ -45,6 +45,11 @@ func TestEvents(t *testing.T) {
 		r.Instance.TagRules = []catalog.TagRule{{Tag: "primary", Exclusive: true, Failing: failing, Promoted: !failing}}
 		return r
 	}
+	singlePrimary := func(on, id string) command.Command {
+		r := register(on, id)
+		r.Instance.TagRules = []catalog.TagRule{{Tag: "primary", Exclusive: true, SinglePrimary: true}}
+		return r
+	}
 	record := dynamic.Record{ID: dynamic.ID{Owner: dynamic.MakeName([]string{"a"}, false), Type: 16, Data: []byte("\x02hi")}, TTL: 5, Key: "acme", Written: time.Unix(9, 0)}
 	session := catalog.Session{ID: secretID, Node: "n1", Behavior: "delete"}
 	for _, tt := range []struct {
@@ -73,6 +78,15 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
 			instance web n1 web-1: changed | now 10.0.0.1:80; lost the tag "primary"
 			instance web n2 web-2: changed | now 10.0.0.2:80, tags primary`},
+		{"force-primary", deploy, []command.Command{
+			&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+			singlePrimary("n1", "web-1"), singlePrimary("n2", "web-2"), &command.Deregister{Node: "n1", ServiceID: "web-1"},
+			&command.ForcePrimary{Node: "n2", ID: "web-2", Tag: "primary", ServiceIndex: 7},
+		}, `
+			instance web n1 web-1: changed | now 10.0.0.1:80, tags primary | by d1
+			instance web n2 web-2: changed | new settings; claims the exclusive tag "primary", and does not have it | by d1
+			instance web n1 web-1: deregistered | by d1
+			instance web n2 web-2: changed | now 10.0.0.2:80, tags primary; got the tag "primary" by force-primary | by d1`},
 		{"a hold", agent, []command.Command{
 			&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
 			&command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{Node: "n1"}, Reason: "disks"}}, register("n1", "web-3"),

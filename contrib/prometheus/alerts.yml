@@ -102,7 +102,7 @@ groups:
             {{ $labels.datacenter }}: No healthy instance {{ with $labels.tag }}of {{ $labels.service }} has the tag
             {{ . }}{{ else }}has {{ $value }} unnamed exclusive tags{{ end }}
           description: >-
-            Start the primary, or promote a replica.
+            Start the primary, or promote a replica. If neither is left, see muster services force-primary.
             {{ with $labels.tag }}muster why {{ $labels.service }}{{ else }}muster top{{ end }} shows the instances.
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
 

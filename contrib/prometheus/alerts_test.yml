@@ -593,7 +593,7 @@ tests:
           - exp_labels: {severity: critical, job: muster, datacenter: dc1, service: db, tag: primary}
             exp_annotations:
               summary: "dc1: No healthy instance of db has the tag primary"
-              description: "Start the primary, or promote a replica. muster why db shows the instances."
+              description: "Start the primary, or promote a replica. If neither is left, see muster services force-primary. muster why db shows the instances."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
     promql_expr_test:
       - expr: count by (alertname, service) (ALERTS{alertname=~"MusterService.*|MusterTag.*", alertstate="firing"})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
@@ -51,12 +52,15 @@ func (a *Agent) Reload() (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// reloadWarnings returns the warnings that are new, and one for each overridden value and each service that DNS lacks.
+// reloadWarnings returns the warnings that are new, and one for each overridden value, each service that DNS lacks
+// and each single_primary that has no effect yet.
 func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 	warnings := slices.DeleteFunc(slices.Clone(next.Warnings), func(w string) bool {
 		known := slices.Contains(old.Warnings, w) || strings.Contains(w, ": skipped: ") // the first line has those
 		return known && !slices.Contains(next.NotInDNS, w) && !slices.Contains(next.Overridden, w)
 	})
+	warnings = append(warnings, apibackend.InactiveSinglePrimaries(a.node, a.store.Instances())...)
+
 	if a.enforcer == nil || !a.node.Ready() {
 		return warnings
 	}

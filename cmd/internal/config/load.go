@@ -151,6 +151,12 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 // Validate checks config files like Load, but skips what depends on flags or on the machine that the agent will run on.
 // Run by root, it also reports the files that the agent's user cannot read.
 func Validate(paths []string) (warnings []string, problems decode.Problems) {
+	warnings, _, problems = ValidateWithHints(paths)
+	return warnings, problems
+}
+
+// ValidateWithHints is like Validate, and also suggests improvements to definitions that are valid.
+func ValidateWithHints(paths []string) (warnings, hints []string, problems decode.Problems) {
 	files := ReadFiles(paths)
 	b := builderOf(LoadOptions{}, files)
 	for _, path := range paths {
@@ -165,7 +171,7 @@ func Validate(paths []string) (warnings []string, problems decode.Problems) {
 	b.portClashes()
 	b.checkAccess(paths)
 	b.checkServiceIDs(paths)
-	return append(b.warnings, b.cfg.DiscoverWarnings()...), b.sorted()
+	return append(b.warnings, b.cfg.DiscoverWarnings()...), b.hints(), b.sorted()
 }
 
 // builder resolves and validates the decoded settings.

@@ -34,7 +34,7 @@ func (s *commandSet) servicesCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "services",
 		Usage:       "register and deregister services at the agent",
-		Subcommands: []*cli.Command{s.servicesDeregisterCommand(), s.servicesRegisterCommand()},
+		Subcommands: []*cli.Command{s.servicesDeregisterCommand(), s.servicesForcePrimaryCommand(), s.servicesRegisterCommand()},
 	}
 }
 

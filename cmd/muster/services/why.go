@@ -273,6 +273,12 @@ func causeRows(n *api.ExplainedName, verbose bool) (rows [][]string) {
 	for _, conflict := range n.Conflicts {
 		rows = append(rows, []string{"Conflict:", conflict})
 	}
+	for _, reason := range n.KeptOut {
+		rows = append(rows, []string{"Kept out:", reason})
+	}
+	for _, warning := range n.Unprotected {
+		rows = append(rows, []string{"Unprotected:", warning})
+	}
 	if n.LocalOf > 0 {
 		rows = append(rows, []string{"Local:", fmt.Sprintf("%d of %d healthy instances, those in the %s", n.LocalKept, n.LocalOf, n.LocalWithin)})
 	}

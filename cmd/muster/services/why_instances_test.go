@@ -71,6 +71,41 @@ db on n1: check "db" (mysql) is passing, and stays so while the database turns i
 	}
 }
 
+// An agent on another host knows only the rows of the catalog.
+func TestWhyOnAnotherHost(t *testing.T) {
+	refused := api.ExplainedCheck{
+		CheckID: "db", Type: "mysql", Status: "passing", Late: true, LateCause: "slow",
+		Output: health.TurnedAwayOutput("Too many connections"),
+	}
+	dead := api.ExplainedCheck{CheckID: "db", Type: "mysql", Status: "critical", Against: true, Output: "connection refused"}
+
+	for name, c := range map[string]struct {
+		instance api.ExplainedInstance
+		want     string
+	}{
+		"a full database": {
+			api.ExplainedInstance{In: true, Late: true, Checks: []api.ExplainedCheck{refused}},
+			"\ndb on n1: check \"db\" (mysql) is passing, and stays so while the database turns it away\n    Too many connections\n",
+		},
+		"a dead primary": {
+			api.ExplainedInstance{Verdict: "lacks-tag", Status: "critical", HasTagRule: true, Checks: []api.ExplainedCheck{dead}},
+			"\ndb on n1: check \"db\" (mysql) is critical\n    connection refused\n",
+		},
+		"a dead instance that never has the tag": {
+			api.ExplainedInstance{Verdict: "lacks-tag", Status: "critical", Checks: []api.ExplainedCheck{dead}}, "",
+		},
+	} {
+		c.instance.ID = "db"
+		c.instance.Node = "n1"
+
+		var out strings.Builder
+		printChecks(&out, &c.instance, false)
+		if out.String() != c.want {
+			t.Errorf("%s: got:%s\nwant:%s", name, &out, c.want)
+		}
+	}
+}
+
 func TestWhyNamesAHostOutOfReach(t *testing.T) {
 	for name, c := range map[string]api.ExplainedInstance{
 		"it is left out": {OutOfReach: true, Why: "cannot reach its host"},

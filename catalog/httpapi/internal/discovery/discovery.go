@@ -38,6 +38,7 @@ func Routes(d Deps) []endpoint.Route {
 	h := &handlers{Deps: d, unchecked: registration.NewUncheckedWarner(d.Log)}
 	return slices.Concat(h.catalogRoutes(), h.healthRoutes(), h.meshRoutes(), h.coordinateRoutes(), h.eventRoutes(), h.preparedRoutes(), h.holdRoutes(), []endpoint.Route{
 		endpoint.NewRoute("/v1/txn", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.txn)),
+		endpoint.NewRoute("/v1/agent/service/force-primary/{id}", endpoint.Local, endpoint.Put(endpoint.PerObject, h.forcePrimary)),
 		endpoint.NewRoute("/v1/events/stream", endpoint.Local, endpoint.Get(endpoint.PerObject, h.eventStream)),
 		endpoint.NewRoute("/v1/prometheus/sd", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.prometheusSD)).StaleByDefault(),
 		endpoint.NewRoute("/v1/health/not-reporting", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.notReporting)),

@@ -76,7 +76,8 @@ func checkServices(ctx context.Context, c *agentInfo) []Finding {
 		return fail("see the agent's log", "%v", err)
 	}
 	return slices.Concat(evaluateServices(services), evaluateLoopbackOnly(c.stats().Text(stats.LoopbackOnly)),
-		evaluateHoldsAndConflicts(c.stats().Text(stats.HeldHere), c.stats().Text(stats.TagConflicts)))
+		evaluateHoldsAndConflicts(c.stats().Text(stats.HeldHere), c.stats().Text(stats.TagConflicts)),
+		evaluateSinglePrimaries(c.stats()))
 }
 
 // evaluateLoopbackOnly reports healthy instances that other hosts cannot reach. It reports nothing if there are none.
@@ -97,6 +98,21 @@ func evaluateHoldsAndConflicts(held, conflicts string) (out []Finding) {
 	if conflicts != "" {
 		out = append(out, warn("demote or stop the wrong one. `muster history SERVICE` shows which one claimed the tag when",
 			"several healthy instances claim an exclusive tag: %s", conflicts)...)
+	}
+	return out
+}
+
+// evaluateSinglePrimaries reports where a former primary with old data could get its name back.
+func evaluateSinglePrimaries(figures stats.Values) (out []Finding) {
+	if inactive := figures.Text(stats.SinglePrimaryInactive); inactive != "" {
+		out = warn("the key becomes active by itself, about a minute after the servers can store it", "%s", inactive)
+	}
+	if gaps := figures.Text(stats.SinglePrimaryGaps); gaps != "" {
+		out = append(out, warn("upgrade the agents of those instances, and add the key to their tag rules", "%s", gaps)...)
+	}
+	if ids := figures.Text(stats.SinglePrimarySuggested); ids != "" {
+		out = append(out, warn(catalog.SinglePrimaryAdvice,
+			"a former primary with old data can get its tag back, because these instances lack single_primary: %s", ids)...)
 	}
 	return out
 }

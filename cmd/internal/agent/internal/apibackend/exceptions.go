@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/state"
 	"muster/catalog/tags"
@@ -47,6 +48,10 @@ func tagExceptions(snap *state.Snapshot) []api.TagException {
 	for _, role := range snap.RoleCensus() {
 		if role.Occupancy == tags.Vacant {
 			why := fmt.Sprintf("no healthy instance has the tag %q", role.Tag)
+			if hasKeptOut(snap, role.Role) {
+				why += ", and single_primary keeps out an instance that may lack writes. " +
+					"If the primary is gone for good, run muster services force-primary on that instance's host"
+			}
 			out = append(out, api.TagException{Service: role.Service, Tag: role.Tag, Vacant: true, Why: why})
 		}
 	}
@@ -56,4 +61,11 @@ func tagExceptions(snap *state.Snapshot) []api.TagException {
 		out = append(out, api.TagException{Service: c.Holder.Name, Tag: c.Tag, Why: why})
 	}
 	return slices.Compact(out) // each rival is a conflict of its own
+}
+
+// hasKeptOut reports whether an instance claims a role, but is behind.
+func hasKeptOut(snap *state.Snapshot, role tags.Role) bool {
+	return slices.ContainsFunc(snap.InstancesOf(role.Service), func(i *catalog.Instance) bool {
+		return i.TagRule(role.Tag).KeptOut()
+	})
 }

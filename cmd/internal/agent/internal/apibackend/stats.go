@@ -68,6 +68,7 @@ func (rp *Reporter) Stats() stats.Values {
 	rp.addRegistrations(out)
 	rp.addCluster(out)
 	rp.addCatalog(out)
+	rp.addSinglePrimaries(out)
 	rp.addDifferences(out)
 	rp.addStorage(out)
 	rp.addCallers(out)

@@ -39,7 +39,15 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
 
+			if r.KeptOut() {
+				out.KeptOut = append(out.KeptOut, describeKeptOut(c.Instance, r, hasHealthyHolder(s, c, r.Tag)))
+			}
+
 			isAsked := slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) })
+			if isAsked {
+				out.Considered[n].HasTagRule = true
+			}
+
 			check, runsHere := x.tagCheck(s, c, r)
 			if runsHere {
 				explained := api.ExplainedTagCheck{Tag: r.Tag, Asked: isAsked, Check: check}
@@ -52,6 +60,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 	}
 
 	out.Conflicts = append(out.Conflicts, holdersByDatacenter(s, asked)...)
+	out.Unprotected = x.unprotected(s)
 	for _, i := range x.Registrations.Instances() {
 		if len(i.TagRules) == 0 || !catalog.EqualFold(i.Name, s.Service) {
 			continue
@@ -75,6 +84,15 @@ func holderOf(s *resolve.Step, other *resolve.Considered, tag string) *catalog.I
 		}
 	}
 	return nil
+}
+
+// hasHealthyHolder reports whether a healthy instance has an exclusive tag in the service and datacenter of another.
+func hasHealthyHolder(s *resolve.Step, other *resolve.Considered, tag string) bool {
+	holder := holderOf(s, other, tag)
+	if holder == nil || !holder.HasTag(tag) {
+		return false
+	}
+	return slices.ContainsFunc(s.Considered, func(c *resolve.Considered) bool { return c.Instance == holder && c.Status.Healthy() })
 }
 
 // holdersByDatacenter describes each asked tag that is exclusive, and has holders from several datacenters in the answer.
@@ -118,12 +136,16 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 	switch {
 	case r.Failing && passesHere:
 		return ": the tag's check passes, but no server has confirmed that yet"
+	case r.Failing && c.Status == catalog.Critical:
+		return ": the tag's check does not pass, and the instance is not healthy"
 	case r.Failing:
 		return ": the tag's check does not pass"
 	case r.ClaimIndex == 0:
 		return ": its node does not hold the tag's lock"
 	case slices.ContainsFunc(c.Checks, health.FromOverlay):
 		return "" // the evidence says why
+	case r.Behind: // this comes before the holder, whose row keeps the tag when its host dies
+		return ": it claims it, but single_primary keeps it out"
 	case holder != nil && holder.HasTag(r.Tag):
 		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
 	case maintenance >= 0:

@@ -29,6 +29,18 @@ func TestWhyUntagged(t *testing.T) {
 	}
 }
 
+func TestWhyTellsADeadPrimaryFromAReplica(t *testing.T) {
+	for status, want := range map[catalog.Status]string{
+		catalog.Passing:  ": the tag's check does not pass",
+		catalog.Critical: ": the tag's check does not pass, and the instance is not healthy",
+	} {
+		considered := &resolve.Considered{Instance: &catalog.Instance{ID: "db"}, Status: status}
+		if got := whyUntagged(considered, catalog.TagRule{Failing: true}, nil, false); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestWhyARivalWaits(t *testing.T) {
 	rival := &resolve.Considered{Instance: &catalog.Instance{ID: "db", Node: "b"}}
 	rule := catalog.TagRule{Tag: "primary", Exclusive: true, ClaimIndex: 7}

@@ -28,6 +28,15 @@ func (n *Node) RequireTagRules() error {
 	return n.requireNotKeptBelow(catalog.LevelTagRules, "tag_rules need")
 }
 
+// RequireSinglePrimary is like RequireTagRules, for rules with single_primary.
+func (n *Node) RequireSinglePrimary() error {
+	if old := n.serversBelow(catalog.LevelSinglePrimary); len(old) > 0 {
+		return catalog.Errorf(catalog.Unavailable, "it needs a newer version of muster on every server; upgrade %s", strings.Join(old, ", "))
+	}
+
+	return n.requireNotKeptBelow(catalog.LevelSinglePrimary, "it needs")
+}
+
 // HasLevel reports whether the cluster has a level, or is about to get it.
 func (n *Node) HasLevel(level int) bool {
 	if kept := n.KeptLevel(); kept != 0 && kept < level {

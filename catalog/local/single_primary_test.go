@@ -1,0 +1,104 @@
+package local
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+)
+
+func withSinglePrimary() catalog.ServiceDefinition {
+	def := withPrimary(ttl(""))
+	def.TagRules[0].SinglePrimary = new(true)
+	return def
+}
+
+// The status of the tag's check is critical throughout, so only the cause of its failure changes.
+func TestTheServersHearWhyATagCheckFails(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
+		b.setLevel(t, catalog.Level)
+		must(t, b.store.Register(withPrimary(ttl("")), false))
+
+		for _, step := range []struct {
+			results string
+			denies  bool
+		}{{"up silent", false}, {"denies", true}, {"silent", false}, {"denies", true}, {"down denies", false}} {
+			reportAll(t, b.store, step.results, synctest.Wait)
+			pause(soon)
+
+			if got := b.state.Snapshot().Instance("n1", "a").TagRule("primary").Denies(); got != step.denies {
+				t.Errorf("after %q, the catalog has a denial: %t", step.results, got)
+			}
+		}
+	})
+}
+
+func TestSinglePrimaryBecomesActiveWithItsLevel(t *testing.T) {
+	followsState := func(c *Config, _ *SyncConfig, b *fixture) {
+		c.HasLevel = func(level int) bool { return b.state.Snapshot().Level() >= level }
+	}
+
+	inBubble(t, followsState, func(b *fixture) {
+		isActive := func() bool { return b.state.Snapshot().Instance("n1", "a").TagRule("primary").SinglePrimary }
+		b.setLevel(t, catalog.LevelSinglePrimary-1)
+		must(t, b.store.Register(withSinglePrimary(), false))
+		reportAll(t, b.store, "up passes", synctest.Wait)
+		pause(soon)
+
+		b.wantTags(t, "v1 primary")
+		if isActive() || !b.store.ServiceSynced(b.state.Snapshot(), "a") {
+			t.Errorf("below its level, the key is active (%t), or callers would wait for it", isActive())
+		}
+
+		b.setLevel(t, catalog.LevelSinglePrimary)
+		pause(70 * time.Second)
+		b.wantTags(t, "v1 primary")
+		if !isActive() {
+			t.Error("the key is not active after the level has risen")
+		}
+
+		written := b.applied()
+		pause(10 * time.Minute)
+		if b.applied() != written {
+			t.Errorf("%d writes while nothing has changed", b.applied()-written)
+		}
+	})
+}
+
+// Every release reads the first value of a record, and refuses a field in it that it does not know.
+func TestOlderReleasesCanReadARecordWithSinglePrimary(t *testing.T) {
+	def := withSinglePrimary().Normalize()
+	data, err := encodeRecord(record{Service: &def})
+	must(t, err)
+
+	_, body, _ := bytes.Cut(data, []byte("\n"))
+	var first json.RawMessage
+	must(t, json.NewDecoder(bytes.NewReader(body)).Decode(&first))
+	if bytes.Contains(first, []byte("SinglePrimary")) {
+		t.Errorf("the first value has the key:\n%s", first)
+	}
+
+	read, err := decodeRecord(data)
+	must(t, err)
+	if !read.Service.TagRules[0].HasSinglePrimary() {
+		t.Error("this release loses the key")
+	}
+}
+
+func TestWhoMayNeedSinglePrimary(t *testing.T) {
+	withKey := func(id string, key *bool) catalog.ServiceDefinition {
+		check := &catalog.CheckDefinition{Interval: time.Second, Redis: &catalog.DatabaseCheck{Role: catalog.RolePrimary}}
+		rule := catalog.TagRuleDefinition{Tag: "primary", Exclusive: true, SinglePrimary: key, Check: check}
+		return catalog.ServiceDefinition{ID: id, Name: "db", Port: 6379, TagRules: []catalog.TagRuleDefinition{rule}}
+	}
+
+	s := open(t, "")
+	load(t, s, []catalog.ServiceDefinition{withKey("unsaid", nil), withKey("single", new(true)), withKey("equals", new(false))})
+	if got := s.MayNeedSinglePrimary(); !slices.Equal(got, []string{"unsaid"}) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,88 @@
+package state
+
+import (
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/internal/packed"
+	"muster/catalog/tags"
+)
+
+// markEpoch records which instances are behind the holder of a role; see [tags.InEpoch].
+func (t *tx) markEpoch(role tags.Role) {
+	var members []*tags.Claimant
+	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
+		rules := catalog.Instance{TagRules: packed.TagRulesOf(row)}
+		if rules.TagRule(role.Tag).SinglePrimary {
+			i := packed.UnpackInstance(row)
+			members = append(members, tags.NewClaimant(i, role.Tag, t.checksFor(i)))
+		}
+	}
+	if len(members) == 0 {
+		return
+	}
+
+	for _, i := range tags.InEpoch(members, t.contest(role).Holder) {
+		t.putAndSendInstance(i)
+	}
+}
+
+func applyForcePrimary(t *tx, c *command.ForcePrimary) (command.Result, error) {
+	if err := command.RequireLevel(c, t.level); err != nil {
+		return command.Result{}, err
+	}
+
+	i := t.instance(c.Node, c.ID)
+	if i == nil {
+		return command.Result{}, catalog.Errorf(catalog.NotFound, "the catalog has no instance %q on node %q", c.ID, c.Node)
+	}
+
+	heir := tags.NewClaimant(i, c.Tag, t.checksFor(i))
+	if err := t.refuseForce(heir, c.Tag); err != nil {
+		return command.Result{}, err
+	}
+	if heir.Holds() {
+		return command.Result{OK: true}, nil
+	}
+	if seen := t.version(resService(i.Name)); seen == nil || seen.Index != c.ServiceIndex {
+		return command.Result{}, nil
+	}
+
+	t.grant(t.contest(tags.Role{Service: catalog.Fold(i.Name), Tag: catalog.Fold(c.Tag)}), heir)
+	return command.Result{OK: true}, nil
+}
+
+// refuseForce returns why an instance may not get a tag by force, or nil.
+func (t *tables) refuseForce(heir *tags.Claimant, tag string) error {
+	i := heir.Instance
+	if !heir.Rule.SinglePrimary {
+		return catalog.Errorf(catalog.Invalid, "%s on %s has no rule with single_primary for the tag %q", i.ID, i.Node, tag)
+	}
+
+	for other := range t.instances.rows(instancesByService, instancesOf(i.Name)) {
+		isHeir := other.ID == i.ID && other.Node == i.Node
+		if !isHeir && other.HasTag(tag) && t.healthOf(other).Status.Healthy() {
+			return catalog.Errorf(catalog.Conflict,
+				"%s on %s is healthy and has the tag %q. Demote or stop that database first", other.ID, other.Node, tag)
+		}
+	}
+
+	switch {
+	case !heir.Claims():
+		return catalog.Errorf(catalog.Conflict,
+			"%s on %s does not claim the tag %q, because the tag's check does not pass. Start or promote the database first",
+			i.ID, i.Node, tag)
+	case heir.Status == catalog.Maintenance:
+		return catalog.Errorf(catalog.Conflict, "%s on %s is in maintenance. End the maintenance first", i.ID, i.Node)
+	case !heir.Fit():
+		return catalog.Errorf(catalog.Conflict,
+			"%s on %s is not healthy, or its agent does not report to the servers. muster why shows the reason", i.ID, i.Node)
+	}
+	return nil
+}
+
+// SinglePrimaryGaps returns the roles for which only some instances have single_primary. It ignores ACLs.
+func (s *Snapshot) SinglePrimaryGaps() []tags.Gap {
+	return tags.Gaps(slices.Collect(tablesOf(s).instances.rows(instancesWithTagRules, nil)))
+}

@@ -1,0 +1,121 @@
+package apibackend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/catalog/stats"
+	"muster/catalog/tags"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/dns/resolve"
+)
+
+// This file says where single_primary protects less than its user would think. The texts go to why, doctor and reload.
+
+// InactiveSinglePrimaries describes those of this agent's instances that have single_primary, although their rows in the
+// catalog do not. The servers drop the key while the cluster's level is too low.
+func InactiveSinglePrimaries(node *cluster.Node, own []*catalog.Instance) []string {
+	return inactiveKeys(node.State.Snapshot(), node.Config().NodeName, own, node.RequireSinglePrimary)
+}
+
+func inactiveKeys(snap *state.Snapshot, node string, own []*catalog.Instance, requireLevel func() error) (texts []string) {
+	for _, i := range own {
+		if !slices.ContainsFunc(i.TagRules, func(r catalog.TagRule) bool { return r.SinglePrimary }) {
+			continue
+		}
+
+		stored := snap.Instance(node, i.ID)
+		isLost := func(r catalog.TagRule) bool { return r.SinglePrimary && !stored.TagRule(r.Tag).SinglePrimary }
+		if stored != nil && !slices.ContainsFunc(i.TagRules, isLost) {
+			continue
+		}
+
+		prefix := fmt.Sprintf("single_primary is not active yet for the instance %q: ", i.ID)
+		if err := requireLevel(); err != nil {
+			texts = append(texts, prefix+err.Error())
+		} else if stored != nil {
+			texts = append(texts, prefix+"the servers have not stored the key")
+		}
+	}
+	return texts
+}
+
+// describeGap names the instances that single_primary does not cover.
+func describeGap(gap tags.Gap) string {
+	var names []string
+	for _, i := range gap.Without {
+		names = append(names, i.ID+" on "+i.Node)
+	}
+
+	const shown = 5
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return fmt.Sprintf("the tag %q of %s has single_primary on some instances, but not on %s",
+		gap.Tag, gap.Service, strings.Join(names, ", "))
+}
+
+// unprotected returns the warnings about single_primary for the instances of a name.
+func (x *Explainer) unprotected(s *resolve.Step) []string {
+	isOther := func(i *catalog.Instance) bool { return !catalog.EqualFold(i.Name, s.Service) }
+	own := slices.DeleteFunc(slices.Clone(x.Registrations.Instances()), isOther)
+	texts := InactiveSinglePrimaries(x.Node, own)
+
+	var datacenters []string
+	instances := map[string][]*catalog.Instance{}
+	for _, c := range s.Considered {
+		if c.Instance == nil {
+			continue
+		}
+		if instances[c.Datacenter] == nil {
+			datacenters = append(datacenters, c.Datacenter)
+		}
+		instances[c.Datacenter] = append(instances[c.Datacenter], c.Instance)
+	}
+
+	for _, datacenter := range datacenters {
+		for _, gap := range tags.Gaps(instances[datacenter]) {
+			texts = append(texts, describeGap(gap))
+		}
+	}
+	return texts
+}
+
+// addSinglePrimaries adds the keys that are not active, the gaps on any host, and the rules that may need the key.
+func (rp *Reporter) addSinglePrimaries(out stats.Values) {
+	if inactive := InactiveSinglePrimaries(rp.Node, rp.Store.Instances()); len(inactive) > 0 {
+		out.SetText(stats.SinglePrimaryInactive, firstOf(inactive))
+	}
+
+	var gaps []string
+	for _, gap := range rp.Node.State.Snapshot().SinglePrimaryGaps() {
+		gaps = append(gaps, describeGap(gap))
+	}
+	if len(gaps) > 0 {
+		out.SetText(stats.SinglePrimaryGaps, firstOf(gaps))
+	}
+
+	// Below that level the key would have no effect, and would stand in the way of a rollback.
+	if ids := rp.Store.MayNeedSinglePrimary(); len(ids) > 0 && rp.Node.HasLevel(catalog.LevelSinglePrimary) {
+		out.SetText(stats.SinglePrimarySuggested, firstOf(ids))
+	}
+}
+
+// describeKeptOut explains why the claim of an instance does not count, and what the operator can do.
+func describeKeptOut(i *catalog.Instance, rule catalog.TagRule, hasHealthyHolder bool) string {
+	text := fmt.Sprintf("%s on %s may lack writes, because it has not been a replica since %s on %s got the tag %q. ",
+		i.ID, i.Node, rule.Epoch.ID, rule.Epoch.Node, rule.Tag)
+	if hasHealthyHolder {
+		return text + "Stop it, or rebuild it as a replica"
+	}
+
+	// Operators paste the command into a shell, and a registration may have any ID.
+	id := i.ID
+	if catalog.ValidServiceName(id) != nil {
+		id = "ID"
+	}
+	return text + fmt.Sprintf("If that primary is gone for good, run this on %s: muster services force-primary -id %s", i.Node, id)
+}
