@@ -204,6 +204,7 @@ var actions = map[string]map[string]action{
 		"delay":          (*cluster).degrade,        // all packets by Time
 		"api-server":     (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
 		"challenge":      (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
+		"succession":     (*cluster).succession,     // Instance has single_primary, and fails over from the client At to the client To
 		"lose-servers":   (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
 		"second-cluster": (*cluster).secondCluster,  // it has the join name, while At is cut off for Time
 		"lossy-handover": (*cluster).lossyHandover,  // the leader hands over on a bad link, during writes

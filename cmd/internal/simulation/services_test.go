@@ -55,7 +55,8 @@ func (c *cluster) register(s plan.Step) bool {
 		return false
 	}
 	if r.TagRules = s.TagRules; r.TagRules {
-		r.rules = tagRules(cmp.Or(s.LockOf, h.Label))
+		r.SinglePrimary = s.SinglePrimary
+		r.rules = tagRules(cmp.Or(s.LockOf, h.Label), s.SinglePrimary)
 	}
 	if s.LockOf != h.Label {
 		r.LockOf = s.LockOf

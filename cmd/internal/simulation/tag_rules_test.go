@@ -10,9 +10,9 @@ import (
 )
 
 // tagRules returns the rules of an instance. One follows the lock of a host.
-func tagRules(lockOf string) []object {
+func tagRules(lockOf string, singlePrimary bool) []object {
 	return []object{
-		{"Tag": model.PrimaryTag, "Exclusive": true, "Check": object{"TTL": "24h"}},
+		{"Tag": model.PrimaryTag, "Exclusive": true, "SinglePrimary": singlePrimary, "Check": object{"TTL": "24h"}},
 		{"Tag": model.LeaderTag, "Lock": model.Lock{Node: lockOf}.Key()},
 	}
 }

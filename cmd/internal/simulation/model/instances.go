@@ -25,21 +25,22 @@ func worse(a, b Status) Status {
 
 // Definition is a registration, as far as it affects answers. It is never modified.
 type Definition struct {
-	ID, Service string
-	Address     string // empty: the node's
-	Port        int
-	AdminPort   int // the named port "admin"; 0: none
-	Tags        []string
-	TagRules    bool   // it has rules for PrimaryTag and LeaderTag
-	LockOf      string // the label of the host whose lock the rule of LeaderTag names; empty: its own
-	Version     string // in its meta
-	WANPort     int    // of its tagged address
-	Zone        string // empty: the node's
-	Priority    int
-	Weight      int    // in warning it is 1
-	TTL         int    // seconds
-	Check       string // the ID of its check; empty: none
-	Notes       string // of the check
+	ID, Service   string
+	Address       string // empty: the node's
+	Port          int
+	AdminPort     int // the named port "admin"; 0: none
+	Tags          []string
+	TagRules      bool   // it has rules for PrimaryTag and LeaderTag
+	SinglePrimary bool   // the rule for PrimaryTag has that key
+	LockOf        string // the label of the host whose lock the rule of LeaderTag names; empty: its own
+	Version       string // in its meta
+	WANPort       int    // of its tagged address
+	Zone          string // empty: the node's
+	Priority      int
+	Weight        int    // in warning it is 1
+	TTL           int    // seconds
+	Check         string // the ID of its check; empty: none
+	Notes         string // of the check
 	// Interval is how long its check takes to notice a change of the backend.
 	Interval time.Duration
 	// Fast is set if its check has no interval, and so follows the default rules.

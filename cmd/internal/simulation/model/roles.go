@@ -15,7 +15,7 @@ func (w *World) advanceRoles() {
 		for _, i := range h.instances {
 			switch {
 			case w.holdsRole(h, i):
-			case w.surelyClaims(h, i) && !w.mayHaveRival(i, i.last.Service, current):
+			case w.surelyClaims(h, i) && !i.last.SinglePrimary && !w.mayHaveRival(i, i.last.Service, current):
 				i.holderSince = time.Now()
 			default:
 				i.holderSince = time.Time{}
@@ -35,6 +35,12 @@ func (w *World) Promoting(label, id string) {
 
 // surelyClaims reports whether all agents know that an instance is healthy and claims the tag.
 func (w *World) surelyClaims(h *host, i *instance) bool { return w.surelyReports(h, i, true) }
+
+// SurelyReports is surelyReports for the instance with an ID on a host.
+func (w *World) SurelyReports(label, id string, claims bool) bool {
+	h := w.hosts[label]
+	return h.instances[id] != nil && w.surelyReports(h, h.instances[id], claims)
+}
 
 // surelyReports reports whether all agents know that an instance is healthy, and that it claims the tag or does not.
 func (w *World) surelyReports(h *host, i *instance, claims bool) bool {

@@ -45,6 +45,9 @@ func (w *World) withRuleTags(label string, i *instance, in view, ways []state) [
 	if !settled || !always(ways, func(s state) bool { return s.healthy(false) }) || w.mayHaveRival(i, ways[first].Service, in) && !w.holdsRole(h, i) {
 		primary = append(primary, false)
 	}
+	if slices.ContainsFunc(ways, state.hasSinglePrimary) { // it may be kept out; the step succession knows when
+		primary = append(primary, false)
+	}
 	if settled && w.anyRival(h, i, w.holdsRole) {
 		primary = []bool{false}
 	}
@@ -52,6 +55,21 @@ func (w *World) withRuleTags(label string, i *instance, in view, ways []state) [
 }
 
 func (s state) hasRules() bool { return s.Definition != nil && s.TagRules }
+
+func (s state) hasSinglePrimary() bool { return s.hasRules() && s.SinglePrimary }
+
+// HasTagRules reports whether any instance may have tag rules.
+func (w *World) HasTagRules() bool {
+	hasRules := func(d *Definition) bool { return d != nil && d.TagRules }
+	for _, n := range w.nodes {
+		for _, i := range n.instances {
+			if slices.ContainsFunc(i.definition.possible(current), hasRules) {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // mayHaveRival reports whether another instance of the service may hold the exclusive tag, in any datacenter. A holder
 // keeps its place when its claim ends, so a former claim counts too. It does not against an instance that was just promoted.

@@ -88,26 +88,27 @@ type Step struct {
 
 // Fields are the parts of a registration that an edit can change.
 type Fields struct {
-	Service     string   `json:",omitempty"` // empty: the one in its ID
-	PortShift   int      `json:",omitempty"` // added to its port; its check stays the same
-	Unchecked   bool     `json:",omitempty"` // it lacks the check of its ID; only at an agent
-	Version     int      `json:",omitempty"` // in its meta
-	WANPort     int      `json:",omitempty"` // of a tagged address
-	Address     string   `json:",omitempty"`
-	NodeAddress string   `json:",omitempty"` // of an external instance's node
-	Tags        []string `json:",omitempty"`
-	TagRules    bool     `json:",omitempty"` // only at an agent
-	LockOf      string   `json:",omitempty"` // the host whose lock a rule follows; empty: its own
-	AdminPort   int      `json:",omitempty"`
-	Zone        string   `json:",omitempty"`
-	Priority    int      `json:",omitempty"`
-	Weight      int      `json:",omitempty"`
-	TTL         int      `json:",omitempty"`
-	Notes       string   `json:",omitempty"`
-	Meta        int      `json:",omitempty"` // the number of pairs, each of the largest size
-	LongTag     int      `json:",omitempty"` // the length of one more tag
-	LongNotes   int      `json:",omitempty"`
-	Revocable   bool     `json:",omitempty"` // it has a token of its own
+	Service       string   `json:",omitempty"` // empty: the one in its ID
+	PortShift     int      `json:",omitempty"` // added to its port; its check stays the same
+	Unchecked     bool     `json:",omitempty"` // it lacks the check of its ID; only at an agent
+	Version       int      `json:",omitempty"` // in its meta
+	WANPort       int      `json:",omitempty"` // of a tagged address
+	Address       string   `json:",omitempty"`
+	NodeAddress   string   `json:",omitempty"` // of an external instance's node
+	Tags          []string `json:",omitempty"`
+	TagRules      bool     `json:",omitempty"` // only at an agent
+	SinglePrimary bool     `json:",omitempty"` // in the rule of its exclusive tag; only the step succession sets it
+	LockOf        string   `json:",omitempty"` // the host whose lock a rule follows; empty: its own
+	AdminPort     int      `json:",omitempty"`
+	Zone          string   `json:",omitempty"`
+	Priority      int      `json:",omitempty"`
+	Weight        int      `json:",omitempty"`
+	TTL           int      `json:",omitempty"`
+	Notes         string   `json:",omitempty"`
+	Meta          int      `json:",omitempty"` // the number of pairs, each of the largest size
+	LongTag       int      `json:",omitempty"` // the length of one more tag
+	LongNotes     int      `json:",omitempty"`
+	Revocable     bool     `json:",omitempty"` // it has a token of its own
 }
 
 // RareService gets its instances only from other services, so it often gains its first and loses its last.

@@ -22,9 +22,12 @@ func (d *drawer) failOver() {
 	d.last = pair[1]
 }
 
-// contest lets two clients claim a role, and then challenges the holder.
+// contest plays a failover with single_primary. Then it lets two clients claim a role without that key, and challenges
+// the holder.
 func (d *drawer) contest() {
 	instance := one(d, Services...) + one(d, "-file-tcp", "-agent-none")
+	d.add(Step{Do: "succession", At: "c1", To: "c2", Instance: instance})
+
 	for _, at := range []string{"c1", "c2"} {
 		s := &Step{Do: "register", At: at, Instance: instance, Fields: Fields{TagRules: true}}
 		d.registered = append(d.registered, s)
