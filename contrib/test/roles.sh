@@ -7,6 +7,7 @@ require dig:bind9-dnsutils jq:jq curl:curl redis-server:redis-server ip:iproute2
 setup "$@"
 isolate --net || true
 . "$repo/contrib/test/lib/hosts.sh"
+. "$repo/contrib/test/systemd/manual.sh"
 
 net=$(random_net)
 ip=([server]=$net.1 [a]=$net.2 [b]=$net.3)
@@ -20,12 +21,15 @@ run_redis() {
     --replica-announce-ip "${ip[$1]}" --dir "$tmp" --dbfilename "$1.rdb" --user muster on '>secret' +ping +info "${@:2}"
   redis[$1]=$!
 }
-# manual_file HOST HEADING: prints the first service file below a heading of the manual, for a host's address.
+# manual_file HOST PAGE TEXT: prints the service file of a guide that has the text, for a host's address.
 manual_file() {
-  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/use/primaries.md | sed -n '/^{/,/^}/p' |
-    sed "s/127.0.0.1/${ip[$1]}/; s|/etc/db.secret|$tmp/db.secret|"
+  block_with "$repo/contrib/docs/use/$2" json "$3" | sed "s/127.0.0.1/${ip[$1]}/; s|/etc/db.secret|$tmp/db.secret|"
 }
-service_file() { manual_file "$1" 'Name the primary'; }
+
+# This script tests the rules that apply without single_primary. The stage databases tests those of the key.
+service_file() {
+  manual_file "$1" databases.md '"port": 6379' | jq '.service.name = "redis" | .service.tag_rules[0].single_primary = false'
+}
 
 step 'a primary and a replica'
 echo secret >"$tmp/db.secret"
@@ -188,7 +192,7 @@ for host in a b; do
   spawn "sentinel-$host" redis-server "$tmp/sentinel-$host.conf" --sentinel
   await_match 30 "the Sentinel of $host answers" "${ip[b]}*" sentinel $host get-master-addr-by-name mymaster
 
-  manual_file $host 'Redis with Sentinel' |
+  manual_file $host primaries.md SENTINEL |
     jq --arg own "${ip[$host]//./\\.}" '.service.tag_rules[0].check.expect |= (split("10\\.0\\.0\\.11") | join($own))' >"$tmp/$host.d/redis.json"
   at $host reload >/dev/null
 done

@@ -21,8 +21,9 @@ stop "$database"
 run_redis --key-load-delay 2000 --loading-process-events-interval-bytes 1024
 fails redis -LOADING
 
-step 'the files of use/primaries.md fail then too'
-primaries=$(block_with "$repo/contrib/docs/use/primaries.md" json '"name": "redis"' | sed 's|"user": "muster", "password_file": "/etc/db.secret",\?||')
+step 'the files of the guides fail then too'
+primaries=$(for page in databases primaries; do block_with "$repo/contrib/docs/use/$page.md" json '"port": 6379'; done |
+  sed 's|"user": "muster", "password_file": "/etc/db.secret",\?||')
 change_services a < <(jq -s '{services: [to_entries[] | .value.service + {name: "redis-\(.key)"}]}' <<<"$primaries")
 loading() { api a /v1/agent/checks | jq -r '.[] | select(.Status == "critical" and (.Output | contains("LOADING"))).ServiceName'; }
 is 'redis-0 redis-1' loading

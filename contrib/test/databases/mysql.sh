@@ -21,12 +21,9 @@ sql() { "$client" --no-defaults -S "/run/db-$1/socket" -u root -Ne "$2"; }
 is_up() { sql "$1" 'DO 1'; }
 
 spawn_database() {
-  local read_only=off
-  [ "$1" = a ] || read_only=on
-
   install -d -o nobody "/run/db-$1"
   spawn_as nobody "db-$1" "$daemon" "${options[@]}" "--datadir=$tmp/db-$1" "--socket=/run/db-$1/socket" \
-    "--bind-address=${ip[$1]}" "--server-id=${ip[$1]##*.}" --log-bin=binlog --read-only=$read_only \
+    "--bind-address=${ip[$1]}" "--server-id=${ip[$1]##*.}" --log-bin=binlog "--read-only=${read_only:-on}" \
     "--ssl-cert=$tmp/db.pem" "--ssl-key=$tmp/db.key" --max-connect-errors=20
 }
 
@@ -38,7 +35,7 @@ create_server() {
 
 create_primary() {
   create_server "$1"
-  sql "$1" "$(guide sql 'CREATE USER')
+  sql "$1" "$(guide sql read_only) $(guide sql 'CREATE USER')
     CREATE DATABASE app; CREATE TABLE app.notes (note TEXT); INSERT INTO app.notes VALUES ('');
     CREATE USER app; GRANT UPDATE, REPLICATION SLAVE ON *.* TO app"
 }
@@ -48,7 +45,10 @@ create_replica() {
   sql "$1" "$follow; START REPLICA"
 }
 
-promote() { sql "$1" 'STOP REPLICA; SET GLOBAL read_only = off'; }
+# A host whose configuration lacks the guide's read_only. It does not follow its old primary either.
+start_as_primary() { read_only=off start_database "$1"; }
+
+promote() { sql "$1" "STOP REPLICA; RESET REPLICA ALL; $(guide sql read_only)"; }
 set_password() { sql a "ALTER USER muster IDENTIFIED BY '$1'"; }
 refuse_check() { sql "$1" 'ALTER USER muster ACCOUNT LOCK'; }
 

@@ -31,7 +31,10 @@ CONF
 create_primary() { create_server "$1"; }
 create_replica() { create_server "$1" "replicaof ${ip[a]} $port"; }
 
-promote() { tell "$1" replicaof no one >/dev/null; }
+promote() {
+  tell "$1" replicaof no one >/dev/null
+  tell "$1" config rewrite >/dev/null
+}
 refuse_check() { tell "$1" acl setuser muster off >/dev/null; }
 
 set_password() {

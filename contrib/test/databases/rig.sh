@@ -22,7 +22,7 @@ isolate --net --mount || fail 'this machine allows no namespaces'
 . "$repo/contrib/test/lib/checked_hosts.sh"
 
 # MySQL blocks only hosts that have a name, and never loopback.
-ip=([server]=192.0.2.1 [a]=192.0.2.2 [b]=192.0.2.3)
+ip=([server]=192.0.2.1 [a]=192.0.2.2 [b]=192.0.2.3 [server2]=192.0.2.4 [server3]=192.0.2.5)
 echo '127.0.0.1 localhost' >hosts
 for host in "${!ip[@]}"; do
   ip address add "${ip[$host]}/32" dev lo
@@ -31,14 +31,24 @@ done
 mount --bind hosts /etc/hosts
 
 for name in db other; do
-  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=$name -addext subjectAltName=DNS:db.example.com \
-    -keyout $name.key -out $name.pem 2>/dev/null
+  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=$name -keyout $name.key -out $name.pem \
+    -addext subjectAltName=DNS:db.example.com,DNS:orders.example.com,DNS:primary.db.service.consul 2>/dev/null
 done
 chown nobody db.key
 
 # A client that reads this pipe stays connected, and says nothing.
 mkfifo silence
 exec 8<>silence
+
+# stays SECONDS WANT COMMAND...: every output in that time is WANT.
+stays() {
+  local end=$((SECONDS + $1))
+  while [ $SECONDS -lt $end ]; do
+    prints "$2" one_line "${@:3}" || fail "${*:3}: got '$got', and it must stay '$2'"
+    sleep 0.2
+  done
+  echo "ok: ${*:3} stays $2"
+}
 
 # --- The guide
 
@@ -50,7 +60,7 @@ guide() {
 }
 guide_file() { guide json "\"interval\": \"1s\", \"$kind\""; }
 guide_file_with_tls() {
-  guide_file | jq --argjson keys "$(guide json tls_ca_file | jq '.service.check | del(.postgres)')" "
+  guide_file | jq --argjson keys "$(guide json tls_server_name | jq '.service.check | del(.postgres)')" "
     .service.port = $tls_port | (.service.check, .service.tag_rules[0].check) |= (. + \$keys | .$kind.tls = true)"
 }
 guide sh 'tee /etc/db.secret' | sed 's/sudo //' | sh -e
@@ -85,6 +95,9 @@ stop_database() {
   kill "${database[$1]}"
   await 60 'the database stops' exits 1 kill -0 "${database[$1]}"
 }
+
+# start_as_primary HOST starts a database that was a primary when it stopped, and makes sure that it still is one.
+start_as_primary() { start_database "$1"; }
 
 # check_spared HOST runs while a check has a wrong CA. Only MySQL minds that.
 check_spared() { :; }

@@ -19,16 +19,6 @@ primary() { query server primary.db.service; }
 check_on() { json '.[] | select(.CheckID == "service:db") | "\(.Status): \(.Unprobed.Why // .Output)"' at "$1" checks; }
 gauge() { api "$1" /metrics | sed -n "s/^muster_checks_$2 //p"; }
 
-# stays SECONDS WANT COMMAND...: every output in that time is WANT.
-stays() {
-  local end=$((SECONDS + $1))
-  while [ $SECONDS -lt $end ]; do
-    prints "$2" one_line "${@:3}" || fail "${*:3}: got '$got', and it must stay '$2'"
-    sleep 0.2
-  done
-  echo "ok: ${*:3} stays $2"
-}
-
 # fill_up takes all connections of the server on a. free_up gives them back.
 fill_up() {
   sessions=()
@@ -54,6 +44,9 @@ is "$both" readers
 is "${ip[a]}" primary
 write_to "$(primary)" first
 is first read_from b
+if [ -n "${SERVER_PROGRAM:-}" ]; then
+  await_match 30 'reload says that the old server drops the key' '*single_primary is not active yet*upgrade server*' at a reload
+fi
 refused "$no_access" read_as_check "${ip[a]}"
 
 step 'a full primary keeps its name, and readers move'
@@ -62,7 +55,7 @@ is "${ip[b]}" readers
 stays 6 "${ip[a]}" primary
 await_match 30 'checks has the message' "*turned away since*$is_full*" at a checks
 await_match 30 'why has it' "*turns it away*$is_full*" at a why db
-await_match 30 'why has it on another host' "*$is_full*" at b why db
+await_match 30 'why has it on another host' "*turns it away*$is_full*" at b why db
 await_match 30 'doctor has it' "*a database turns away*$is_full*" at a doctor
 is 0 gauge a unprobed
 free_up
@@ -114,7 +107,7 @@ await_match 30 'the check names the cause' 'critical: *certificate*' check_on b
 is "${ip[a]}" readers
 check_spared b
 cp db.pem db-ca.pem
-await_match 5 'the check passes without a reload' 'passing: *replica*' check_on b
+await_match 5 'the check passes without a reload' 'passing: *answers' check_on b
 is "$both" readers
 
 step 'a failover away from a full primary moves the name'

@@ -5,11 +5,12 @@ open_page use/databases.md
 on web1 systemctl start postgresql mariadb redis-server
 for host in web1 server2; do run $host 'tee /etc/db.secret'; done
 
-# define_database KIND: the guide calls each of them db.
+# define_database KIND [HOST]: the guide calls each of them db.
 define_database() {
-  block web1 json "\"interval\": \"1s\", \"$1\"" | sed "s/\"db\"/\"$1\"/" |
-    on web1 install -m 644 /dev/stdin "/etc/muster.d/$1.json"
-  on web1 muster reload
+  local host=${2:-web1}
+  block "$host" json "\"interval\": \"1s\", \"$1\"" | sed "s/\"db\"/\"$1\"/" |
+    on "$host" install -m 644 /dev/stdin "/etc/muster.d/$1.json"
+  on "$host" muster reload
 }
 
 block web1 sql 'CREATE ROLE' | on web1 sudo -u postgres psql
@@ -22,6 +23,8 @@ block web1 sql 'CREATE USER' | on web1 mariadb
 define_database mysql
 stays_out mysql 'connection refused'
 run web1 bind-address
+is "$(address_of web1)" lookup mysql
+block web1 sql read_only | on web1 mariadb
 is 1 call mariadb -h primary.mysql.service.consul -u muster -pCHECK_SECRET -Ne 'SELECT 1'
 
 redis() { call env REDISCLI_AUTH=APP_SECRET redis-cli -h "$1.consul" "${@:2}"; }
@@ -32,18 +35,20 @@ stays_out redis 'protected mode'
 for host in web1 server2; do run $host requirepass; done
 is PONG redis primary.redis.service ping
 
-open_page use/primaries.md
+# web1 has had the tag, and server2 has never been its replica. So server2 needs the command.
 redis web1.node replicaof "$(address_of server2)" 6380 # nothing listens there
-for host in web1 server2; do
-  block $host json '"role": "primary"' |
-    on $host tee /etc/muster.d/redis.json >/dev/null
-  on $host muster reload
-done
+define_database redis server2
+await_match 30 'why names the command' '*force-primary -id redis*' on server2 muster why primary.redis.service.consul
+
+open_page use/primaries.md
+block server2 sh force-primary | sed 's/-id db/-id redis/' | on server2 sh -e
 is OK redis primary.redis.service set color blue
 is "$(address_of server2)" lookup redis
 
 redis web1.node replicaof "$(address_of server2)" 6379
 is blue redis web1.node get color
+is "$(address_of server2) $(address_of web1)" lookup redis
+sleep 2 # the check of the tag runs once a second, and must see the replica
 on server2 systemctl stop redis-server
 is "$(address_of web1)" lookup redis
 redis web1.node replicaof no one

@@ -26,6 +26,10 @@ add_client() {
   echo "$services" >"$tmp/$1.d/services.json"
 
   chown -R muster "$tmp/$1" "$tmp/$1.d"
+  start_client "$1"
+}
+
+start_client() {
   spawn_as muster "$1" "$tmp/muster" agent -config-dir "$tmp/$1.d"
   # shellcheck disable=SC2034 # for the caller
   pid[$1]=$!

@@ -88,6 +88,3 @@ notices_early_end() {
 
 # The command prints its first line when the drain has begun.
 end_drain_at_first_line() { read -r && end_maintenance c1 fast1 && cat; }
-
-# Below level 9, slow and flaky rank alike.
-old_ranks_alike() { [ "$old_level" -lt 9 ]; }

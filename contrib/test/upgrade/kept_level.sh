@@ -1,16 +1,15 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, fast.sh and rolling.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, primary.sh and rolling.sh
 # Every agent of an enrolled cluster is upgraded under load, and goes back with all that was written.
 # That needs max_level only if the new program has a higher level.
 
 kept_level() {
   start_old_cluster
+  start_ledger
   start_load c1 c2 s1 s2 s3
 
   if level_rises; then
     upgrade_and_keep_level
     take_all_back
-    heal_fast_service
-    stop_fast_service
     finish_second_upgrade
   else
     upgrade_at_same_level
@@ -34,7 +33,6 @@ upgrade_and_keep_level() {
   step 'all agents are upgraded, and only s3 has max_level'
   upgrade_with_max_level s3
   for host in s2 s1 c1 c2; do switch $host new; done
-  start_fast_service
   await_load
   expect_kept_level
 
@@ -62,18 +60,23 @@ take_all_back() {
   await 60 'the old release has the same contents' has_contents "$work/before"
   await 60 'the old program reads the snapshot' at_old s1 snapshot inspect "$work/kept.snap"
   is "${ip[c1]}" query c2 web.service
+  expect_same_primary # the old agents have read the registrations with single_primary, and their journals
   expect_no_alarm c1 c2
 }
 
 finish_second_upgrade() {
   local host
   step 'a second upgrade finishes only when the operator says so'
-  for host in s3 s2 s1; do switch $host new; done
-  expect_kept_level s1 s2 s3
+  for host in s3 s2 s1 c1 c2; do switch $host new; done
+  expect_kept_level
+  await_match 30 'the key is back, and not active' '*not active yet*' unprotected c1
   configure s2 level "\"max_level\": $new_level"
   await 60 's2 reloads' at s2 reload
   for host in s1 s2 s3; do await_new_level $host; done
   is '' find "$tmp"/s[0-9] -name 'kept-level.*'
+
+  for host in c1 c2; do await 150 "single_primary becomes active on $host by itself" gives '' unprotected $host; done
+  expect_same_primary
 }
 
 upgrade_with_max_level() {
@@ -105,20 +108,17 @@ write_everything() {
   is "${ip[c1]}" query c2 web.service
 }
 
-# Below level 9, the servers store neither why a check is late, nor that a drain is over. An agent that insisted on these
-# would send them again and again.
+# Below level 10, the servers drop single_primary. An agent that insisted on the key would send it again and again.
 expect_new_feature_off() {
-  step 'slow and flaky rank alike, and no write repeats'
-  is 'fast1=relapse fast2=relapse' causes at s1
-  is 192.0.2.3 query s1 second.fast.service
-
-  hang_fast1
-  is 'fast1=slow fast2=relapse' causes at s1
-  is 3 count_addresses s1 fast.service
-
-  drain_and_return at c1 fast1
-  is true maintenance_of c1 fast1 .DrainOver
-  is 192.0.2.3 query s1 fast.service
+  local host command
+  step 'single_primary is not active, the commands say so, and no write repeats'
+  for host in c1 c2; do add_single_primary $host; done
+  for command in reload doctor 'why ledger'; do
+    # shellcheck disable=SC2086 # a command has several words
+    await_match 30 "$command says so" '*single_primary is not active yet*max_level keeps the cluster*' at c1 $command
+  done
+  refused 'single_primary is not active' at c2 services force-primary -id ledger
+  expect_same_primary
 
   pause_load
   await 30 'the log comes to rest' log_rests_for 5

@@ -1,8 +1,9 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh and fast.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, fast.sh and primary.sh
 # An enrolled cluster of three servers and two clients is upgraded under load.
 
 rolling() {
   start_old_cluster
+  start_ledger
   start_load c1 c2 s1 s2 s3
   go_back_before_the_level_rises
   upgrade_servers
@@ -12,6 +13,7 @@ rolling() {
   mix_commands_and_agents
   take_waiting_agent_back
   upgrade_last_client
+  protect_primary
   take_client_back
   stop_load
   if level_rises; then refuse_old_server; else accept_old_server; fi
@@ -103,13 +105,9 @@ hang_beside_flaky_instance() {
   is 3 read_json s1 '/v1/health/service/fast?passing' length
   resume_load
 
-  step 'an old client ranks both by its own rules, and leaves out each of them alone'
+  step 'an old client ranks both in the same way'
   expect_no_alarm c1 c2
-  if old_ranks_alike; then
-    is 3 count_addresses c2 fast.service # all stay, because two of three are slow or flaky
-  else
-    is '192.0.2.2 192.0.2.3' query c2 fast.service
-  fi
+  is '192.0.2.2 192.0.2.3' query c2 fast.service
   is 192.0.2.3 query c2 first.fast.service
   is 192.0.2.3 query c2 second.fast.service
 }
@@ -127,11 +125,7 @@ mix_commands_and_agents() {
   is 'service:fast1 service:fast2' late_checks at_old c1
   drain_and_return at_old c1 fast3
 
-  if old_ranks_alike; then
-    is 'fast1 fast2 fast3' answered at c2
-  else
-    is 'fast2 fast3' answered at c2
-  fi
+  is 'fast2 fast3' answered at c2
   is passing json '.[].Status' at c2 checks -service web
   drain_and_return at c2 web
   expect_web s1
@@ -164,6 +158,16 @@ upgrade_last_client() {
   expect_no_alarm c2
 }
 
+protect_primary() {
+  step 'the primary has kept its tag, and single_primary is added host by host'
+  expect_same_primary
+  add_single_primary c1
+  await_match 30 'why names the instance without the key' '*but not on ledger on c2' unprotected s1
+  add_single_primary c2
+  is '' unprotected c2
+  expect_same_primary
+}
+
 take_client_back() {
   local db='"service": {"name": "db", "tag_rules": [{"tag": "primary", "exclusive": true}]}' host
   step 'a client goes back: it keeps its services, and the claim of a removed rule ends'
@@ -177,6 +181,8 @@ take_client_back() {
   add_service c2 db
   switch c2 old
   is 0 count_rivals
+  await_match 60 'the leader removes the key that the old agent does not know' '*but not on ledger on c2' unprotected s1
+  expect_same_primary
   is "${ip[c1]} ${ip[c2]}" query c2 db.service
   is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit
   expect_web c2

@@ -17,6 +17,7 @@ setup ''
 . contrib/test/upgrade/hosts.sh
 . contrib/test/upgrade/load.sh
 . contrib/test/upgrade/fast.sh
+. contrib/test/upgrade/primary.sh
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
