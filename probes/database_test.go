@@ -36,6 +36,9 @@ func scriptedDatabase(script string) databaseTrip {
 		if len(words) > 1 {
 			words = words[1:]
 		}
+		if word == "unsaved" {
+			return "primary", &database.Error{Failure: database.CannotSave, Err: errors.New("MISCONF")}
+		}
 		return word, failures[word]
 	}
 }
@@ -183,6 +186,18 @@ func TestARoleThatIsTurnedAway(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARoleWithAWarningIsKeptToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCatalog(t)
+		w.apply(t, &command.SetLevel{Level: catalog.Level})
+		roleEvent(t, w, "n1-claims", false)
+
+		if got, _ := playDatabase(t, w, redisCheck("db", "primary", time.Second), "unsaved full"); got != "warning" {
+			t.Errorf("got %s, want warning", got)
+		}
+	})
 }
 
 func TestAStatusThatNoLoginHasEarnedIsNotKept(t *testing.T) {

@@ -46,7 +46,7 @@ func (c *check) whyNotKept() string {
 		return "the check has not passed with these settings"
 	case !catalog.IsTagCheck(c.def.ID) && c.def.Database().Role == "":
 		return ""
-	case lastResult != catalog.Passing: // the role may have changed while the agent was down
+	case !succeeded(lastResult): // the role may have changed while the agent was down
 		return "the agent has not seen the role since its start or its last failure"
 	}
 	return c.whyRoleYields()
