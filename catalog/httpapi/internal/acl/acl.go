@@ -155,6 +155,9 @@ func decodeBody(r *endpoint.Request, into any) error {
 	if len(r.Body) == 0 {
 		return catalog.Errorf(catalog.Invalid, "body: is missing, send an object in JSON")
 	}
+	if err := r.AwaitRoomToDecode(0); err != nil {
+		return err
+	}
 	return acl.DecodeBody(r.Body, into)
 }
 

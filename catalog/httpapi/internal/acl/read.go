@@ -152,7 +152,7 @@ func previewTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endp
 	}
 	var in acl.TemplateVariables
 	if r.HasJSON() {
-		if err := acl.DecodeBody(r.Body, &in); err != nil {
+		if err := decodeBody(r, &in); err != nil {
 			return endpoint.Result{}, err
 		}
 	}

@@ -86,7 +86,7 @@ func cloneToken(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, er
 	}
 	var in acl.Token
 	if r.HasJSON() {
-		if err := acl.DecodeBody(r.Body, &in); err != nil {
+		if err := decodeBody(r, &in); err != nil {
 			return acl.Change{}, err
 		}
 	}

@@ -314,6 +314,10 @@ func (d *Dispatcher) forward(req *Request, to hop, next http.Handler) Response {
 		d.forwardToken(req, r)
 		r.Header.Set(command.AuthorHeader, string(req.Author().Encode()))
 		switch {
+		case req.Body != nil && req.isRead(): // read and dropped
+			r.Body = http.NoBody
+			r.ContentLength = 0
+			r.TransferEncoding = nil
 		case req.Body != nil: // already read for a handler
 			r.Body = io.NopCloser(bytes.NewReader(req.Body))
 		case r.ContentLength != 0:
