@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/admission"
 	"muster/metrics"
 )
 
@@ -37,10 +38,16 @@ const (
 // maxInspected is how much of an incoming stream is kept for inspection. A longer encrypted message is not checked.
 const maxInspected = 1 << 20
 
-var errWrongKey = errors.New("not encrypted with a key of this agent")
+var (
+	errWrongKey = errors.New("not encrypted with a key of this agent")
+	// errCompressed is for a packet without encryption. It could unpack to 40 MiB at each level of nesting, and no release
+	// of muster compresses.
+	errCompressed = errors.New("the packet is compressed")
+)
 
 // inspector is a Transport that reports incoming traffic with a wrong key or an invalid format. memberlist has no
-// callback for either. The inspector only diagnoses: memberlist checks everything again before it accepts it.
+// callback for either. memberlist checks everything again before it accepts it. The inspector also keeps senders
+// without the key from taking much memory; see gatedConn.
 type inspector struct {
 	Transport
 	keys        *keyring // nil: no encryption
@@ -50,6 +57,9 @@ type inspector struct {
 	packets     chan *Packet
 	streams     chan net.Conn
 	heard       *atomic.Pointer[time.Time] // receives the time of each packet
+
+	room          *admission.Gate // for large messages
+	streamTimeout time.Duration
 }
 
 // PacketCh implements Transport.
@@ -66,8 +76,9 @@ func (in *inspector) run(ctx context.Context) {
 			return
 		case p := <-in.Transport.PacketCh():
 			err := in.checkPacket(p.Buf)
-			if in.refused(p.From, err); errors.Is(err, errWrongKey) {
-				continue // memberlist would only try all keys again
+			in.refused(p.From, err)
+			if errors.Is(err, errWrongKey) || errors.Is(err, errCompressed) {
+				continue // memberlist would only try all keys again, or unpack it
 			}
 			in.heard.Store(&p.Timestamp)
 			select {
@@ -76,7 +87,7 @@ func (in *inspector) run(ctx context.Context) {
 			}
 		case c := <-in.Transport.StreamCh():
 			select {
-			case in.streams <- &inspectedConn{Conn: c, by: in}:
+			case in.streams <- &gatedConn{Conn: &inspectedConn{Conn: c, by: in}, ctx: contextOf(c), by: in}:
 			case <-ctx.Done():
 				_ = c.Close() // the pool is shutting down
 			}
@@ -99,9 +110,11 @@ func (in *inspector) refused(from net.Addr, err error) {
 // checkPacket returns why memberlist cannot read a packet, or nil. A packet does not show whether it is encrypted, so
 // plaintext and a wrong key look the same.
 func (in *inspector) checkPacket(b []byte) error {
+	encrypted := false
 	if in.keys != nil {
 		if plain, ok := decrypt(in.keys.keys(), b, nil); ok {
 			b = plain
+			encrypted = true
 		} else if !in.acceptPlain {
 			return errWrongKey
 		}
@@ -112,7 +125,33 @@ func (in *inspector) checkPacket(b []byte) error {
 		}
 		b = b[5:]
 	}
+	if !encrypted && hasCompressed(b) {
+		return errCompressed
+	}
 	return checkMessage(b, msgPing, msgIndirectPing, msgAck, msgNack, msgSuspect, msgAlive, msgDead, msgCompound, msgUser, msgCompressed)
+}
+
+// hasCompressed reports whether a message is compressed, or is a compound of which any part is.
+func hasCompressed(b []byte) bool {
+	if len(b) < 2 || b[0] != msgCompound {
+		return len(b) > 0 && b[0] == msgCompressed
+	}
+
+	// A compound has the number of its parts, the length of each in two bytes, and then the parts.
+	start := 2 + 2*int(b[1])
+	if len(b) < start {
+		return false
+	}
+
+	rest := b[start:]
+	for length := range slices.Chunk(b[2:start], 2) {
+		size := min(int(binary.BigEndian.Uint16(length)), len(rest))
+		if hasCompressed(rest[:size]) {
+			return true
+		}
+		rest = rest[size:]
+	}
+	return false
 }
 
 // checkStream returns why memberlist cannot read a stream that starts with b, or nil.

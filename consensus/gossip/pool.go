@@ -176,6 +176,7 @@ func (p *Pool) Start() error {
 	in := &inspector{
 		Transport: p.transport, keys: p.keyManager.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
 		packets: make(chan *Packet), streams: make(chan net.Conn), heard: &p.heard,
+		room: newMessageGate(), streamTimeout: p.cfg.Timing.StreamTimeout,
 	}
 	list, err := memberlist.Create(p.memberlistConfig(in))
 	if err != nil {
