@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -121,6 +122,20 @@ func TestHTTP2BodiesAreReadOnlyWhileThereIsRoom(t *testing.T) {
 			t.Errorf("without room, a large body gets %d and a small one %d, after %v", large, small, time.Since(began))
 		}
 	})
+}
+
+func TestAnUnreadHTTP2BodyIsDropped(t *testing.T) {
+	f, _ := newGatedAgent(t)
+	from, to := io.Pipe()
+	r := httptest.NewRequest("PUT", "http://localhost/no/such/route", from)
+	r.ProtoMajor = 2
+
+	f.ServeHTTP(httptest.NewRecorder(), r)
+
+	to.CloseWithError(io.ErrNoProgress)
+	if _, err := from.Read(nil); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("the body is still open: %v", err)
+	}
 }
 
 func TestABlockingQueryHoldsNoRoomForItsBody(t *testing.T) {

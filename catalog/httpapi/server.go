@@ -234,6 +234,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(name, value)
 		}
 	}
+	if r.ProtoMajor > 1 {
+		defer r.Body.Close() // net/http would keep the unread part of a refused body for a while
+	}
+
 	out := &recorder{ResponseWriter: w}
 	blocked := false
 	defer func() {
