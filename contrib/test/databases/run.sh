@@ -17,6 +17,7 @@ both="${ip[a]} ${ip[b]}"
 readers() { query server db.service; }
 primary() { query server primary.db.service; }
 check_on() { json '.[] | select(.CheckID == "service:db") | "\(.Status): \(.Unprobed.Why // .Output)"' at "$1" checks; }
+tag_check_on() { json '.[] | select(.CheckID == "_service_tag:db:primary").Output' at "$1" checks; }
 gauge() { api "$1" /metrics | sed -n "s/^muster_checks_$2 //p"; }
 
 # fill_up takes all connections of the server on a. free_up gives them back.
@@ -109,6 +110,8 @@ check_spared b
 cp db.pem db-ca.pem
 await_match 5 'the check passes without a reload' 'passing: *answers' check_on b
 is "$both" readers
+await_match 30 'the check of the tag sees a replica again' '*is a replica, not a primary' tag_check_on b
+stays 2 "$both" readers # by then the servers know it too
 
 step 'a failover away from a full primary moves the name'
 fill_up
