@@ -13,8 +13,9 @@ import (
 
 // conn is a connection that the mux tracks until it is closed.
 type conn struct {
-	net.Conn          // TLS, or raw itself; used only by the connection's owner
-	raw      net.Conn // the underlying TCP connection
+	net.Conn               // TLS, or raw itself; used only by the connection's owner
+	raw      net.Conn      // the underlying TCP connection
+	stranger *strangerConn // raw, until a handshake has shown the peer; nil if outbound
 	mux      *Mux
 	source   string               // the peer's IP address if inbound, else ""
 	layer    *Layer               // guarded by mux.mu; nil until the protocol is known
@@ -101,6 +102,10 @@ func (c *conn) end(closeConn func() error) error {
 			}
 		}
 		m.mu.Unlock()
+
+		if c.stranger != nil {
+			c.stranger.release()
+		}
 		c.err = closeConn()
 	})
 	return c.err

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/admission"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
@@ -21,6 +22,8 @@ type Mux struct {
 	cfg      Config
 	ln       net.Listener // nil for a Dialer
 	refusals throttle.Log
+
+	handshakes *admission.Gate // see strangerConn
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -46,7 +49,7 @@ func Listen(cfg Config) (*Mux, error) {
 func newMux(ln net.Listener, cfg Config) *Mux {
 	cfg = cfg.withDefaults()
 	m := &Mux{
-		cfg: cfg, ln: ln, refusals: throttle.Log{Interval: 10 * time.Second},
+		cfg: cfg, ln: ln, refusals: throttle.Log{Interval: 10 * time.Second}, handshakes: newHandshakeGate(),
 		layers: map[byte]*Layer{}, conns: map[*conn]struct{}{}, sources: map[string]int{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -122,6 +125,8 @@ func (m *Mux) accept() {
 func (m *Mux) serve(raw net.Conn) {
 	c := newConn(raw, m)
 	c.source = sourceOf(raw)
+	c.stranger = &strangerConn{Conn: raw, mux: m, source: c.source}
+
 	m.mu.Lock()
 	closed, overLimit := m.closed, m.sources[c.source] >= m.cfg.MaxPerSource
 	if closed || overLimit {
@@ -230,6 +235,7 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 		// Attempts pile up while a server stalls. Their handshakes would keep it from the peers that still wait.
 		return 0, errSilent
 	case proto == ProtoEnroll:
+		c.Conn = c.stranger // it has its own handshake, and stays a stranger
 		return proto, nil
 	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
 		return 0, errors.New("it does not speak TLS, which verify_incoming asks for")
@@ -242,10 +248,12 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 	if config == nil {
 		return 0, errors.New("it uses TLS, but this agent has no certificate")
 	}
-	secure := tls.Server(c.raw, config)
+	secure := tls.Server(c.stranger, config)
 	if err := m.acceptHandshake(secure); err != nil {
 		return 0, err
 	}
+	c.stranger.release()
+
 	if err := c.secure(secure); err != nil {
 		return 0, err
 	}
