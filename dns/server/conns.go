@@ -20,6 +20,8 @@ type connTable struct {
 	order   *list.List // of *clientConn, longest idle first
 	byHost  map[netip.Addr]int
 	stopped bool
+
+	sharedStreams int // see enterStream
 }
 
 func newConnTable(l resolve.Limits) connTable {

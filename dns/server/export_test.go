@@ -41,3 +41,14 @@ func (s *Server) FillLane(lane dns.Lane) {
 		s.misses.enter(dns.Miss{Lane: lane})
 	}
 }
+
+// OpenStreams returns how many streams of HTTP/2 and QUIC are counted.
+func OpenStreams(s *Server) (n int) {
+	s.conns.mu.Lock()
+	defer s.conns.mu.Unlock()
+
+	for e := s.conns.order.Front(); e != nil; e = e.Next() {
+		n += e.Value.(*clientConn).streams
+	}
+	return n
+}

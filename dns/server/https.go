@@ -151,6 +151,12 @@ type httpError struct {
 // serveRequest answers one HTTP/1.1 or HTTP/2 request. Both support deadlines, so setting them cannot fail.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(httpsConnKey{}).(*httpsConn)
+	if !s.enterStream(c.clientConn) {
+		w.WriteHeader(http.StatusServiceUnavailable) // without a body, which a client could leave unread
+		return
+	}
+	defer s.leaveStream(c.clientConn)
+
 	control := http.NewResponseController(w)
 	writeTime := c.limits.Write
 	if r.ContentLength != 0 {

@@ -26,6 +26,7 @@ const (
 	doqInternalError    = 1
 	doqProtocolError    = 2
 	doqRequestCancelled = 3
+	doqExcessiveLoad    = 4
 )
 
 // quicBinding is the socket of one address for DNS over QUIC.
@@ -184,11 +185,18 @@ func (s *Server) serveStreams(c *clientConn, l *quicLink, conn *quic.Conn) {
 			s.countEnd(err)
 			break
 		}
+		if !s.enterStream(c) {
+			stream.CancelRead(doqExcessiveLoad)
+			stream.CancelWrite(doqExcessiveLoad)
+			continue
+		}
 		if !s.conns.begin(c) {
+			s.leaveStream(c)
 			break // evicted
 		}
 		replies.Go(func() {
 			s.serveStream(c, conn, stream)
+			s.leaveStream(c)
 			s.conns.end(c, time.Now())
 		})
 	}

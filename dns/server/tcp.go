@@ -203,6 +203,7 @@ type clientConn struct {
 	// Guarded by connTable.mu.
 	element *list.Element // nil if it is not in the table
 	busy    int           // queries in progress
+	streams int           // open streams of HTTP/2 or QUIC
 	used    bool          // a query has begun
 	since   time.Time     // when it was accepted or its last query ended
 }
