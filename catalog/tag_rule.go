@@ -84,13 +84,23 @@ type TagRule struct {
 // An Epoch lasts from the grant of an exclusive tag to one instance until its grant to another. The zero value means that
 // no holder is known.
 type Epoch struct {
-	Node  string // of the holder
-	ID    string // of the holder
-	Index uint64 // the raft index of the grant
+	Node   string // of the holder
+	NodeID string `json:",omitempty"` // empty if that node has none
+	ID     string // of the holder
+	Index  uint64 // the raft index of the grant
 }
 
-// BelongsTo reports whether an instance is the holder of the epoch.
-func (e Epoch) BelongsTo(node, id string) bool { return e.ID == id && EqualFold(e.Node, node) }
+// SameHolder reports whether two epochs belong to the same instance. A host keeps its node ID when it is renamed. It gets
+// a new one when it is installed afresh, and then probably has an empty database.
+func (e Epoch) SameHolder(o Epoch) bool {
+	if e.ID != o.ID {
+		return false
+	}
+	if e.NodeID != "" && o.NodeID != "" {
+		return EqualFold(e.NodeID, o.NodeID)
+	}
+	return EqualFold(e.Node, o.Node)
+}
 
 // KeptOut reports whether the instance claims the tag, and that claim does not count.
 func (r TagRule) KeptOut() bool { return r.Behind && r.ClaimIndex != 0 }

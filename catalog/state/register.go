@@ -242,6 +242,7 @@ func (t *tx) renameNode(old, now *catalog.Node) {
 	t.sendToFollowers(allFollowers, &command.Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
 	for _, r := range rows {
 		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
+		t.keepMarks(r.Instance, now.Name)
 	}
 }
 

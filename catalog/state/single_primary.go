@@ -23,8 +23,28 @@ func (t *tx) markEpoch(role tags.Role) {
 		return
 	}
 
-	for _, i := range tags.InEpoch(members, t.contest(role).Holder) {
+	holder := t.contest(role).Holder
+	for _, c := range append(members, holder) {
+		if c != nil {
+			c.NodeID = t.node(c.Instance.Node).ID
+		}
+	}
+
+	for _, i := range tags.InEpoch(members, holder) {
 		t.putAndSendInstance(i)
+	}
+}
+
+// keepMarks restores what an instance knew about its epochs, after its registration has moved to a node's new name. A
+// registration cannot carry that itself, because the state trusts no sender with it. before may be nil.
+func (t *tx) keepMarks(before *catalog.Instance, node string) {
+	hasKey := func(r catalog.TagRule) bool { return r.SinglePrimary }
+	if before == nil || t.follower || !slices.ContainsFunc(before.TagRules, hasKey) {
+		return
+	}
+
+	if moved := t.instance(node, before.ID); moved != nil {
+		t.putAndSendInstance(tags.WithMarksOf(before, moved))
 	}
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,13 +70,7 @@ func TestOnlyAReplicaSucceedsASinglePrimary(t *testing.T) {
 			if got := primaries(snap); got != want {
 				t.Errorf("%s, level %d: the tag is at %q, want %q", c.name, level, got, want)
 			}
-			for release := catalog.LevelDigests; release <= catalog.Level; release++ {
-				follower := NewFollower()
-				followAsRelease(t, follower, agents.state, release)
-				if follower.Snapshot().FeedDigest(release) != snap.FeedDigest(release) {
-					t.Errorf("%s, level %d: a follower of level %d differs", c.name, level, release)
-				}
-			}
+			requireEqualFollowers(t, c.name, agents.state)
 		}
 	}
 }
@@ -192,6 +187,61 @@ func TestSinglePrimaryGaps(t *testing.T) {
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("without the key on %q, the gaps are %q", keyless, got)
+		}
+	}
+}
+
+// Each script follows the failover from a to b. A host is "renamed" to d, and a "new" one has its old name and a new ID.
+func TestASinglePrimaryIsKnownByItsNodeID(t *testing.T) {
+	for _, c := range []struct{ name, script, want string }{
+		{"the primary is renamed", "b renamed", "d"},
+		{"it leaves, and returns under a new name", "b leaves; b renamed; d starts", "d"},
+		{"its replica still succeeds it", "c dies; b renamed; c starts; c lives; d crashes", "c"},
+		{"a renamed replica succeeds it", "c crashes; c renamed; d starts; b crashes", "d"},
+		{"the former primary is renamed as the last row", "b leaves; c leaves; a renamed", ""},
+		{"a new host takes the name of the removed primary", "b leaves; b new; b starts", ""},
+		{"a new host takes the name of the dead primary", "b dies; b new; b starts", ""},
+	} {
+		agents := singlePrimaries(t, catalog.Level, "")
+		s := agents.state
+		registerNode := func(name string, id int) {
+			apply(t, s, logged(t, &command.Register{Node: catalog.Node{Name: name, ID: queryID(id), Address: "10.0.0.1"}}))
+		}
+		for n, node := range dbNodes {
+			registerNode(node, n+1)
+		}
+
+		for step := range strings.SplitSeq(failedOver+c.script+"; the grace ends", "; ") {
+			switch node, what, _ := strings.Cut(step, " "); what {
+			case "renamed":
+				registerNode("d", slices.Index(dbNodes, node)+1)
+			case "new":
+				registerNode(node, 9)
+			default:
+				agents.play(t, step)
+			}
+		}
+
+		got := ""
+		for _, i := range s.Snapshot().InstancesOf("db") {
+			if i.HasTag("primary") {
+				got += i.Node
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: the tag is at %q, want %q", c.name, got, c.want)
+		}
+		requireEqualFollowers(t, c.name, s)
+	}
+}
+
+func requireEqualFollowers(t *testing.T, name string, s *State) {
+	t.Helper()
+	for release := catalog.LevelDigests; release <= catalog.Level; release++ {
+		follower := NewFollower()
+		followAsRelease(t, follower, s, release)
+		if follower.Snapshot().FeedDigest(release) != s.Snapshot().FeedDigest(release) {
+			t.Errorf("%s: at level %d, a follower of level %d differs", name, s.Snapshot().Level(), release)
 		}
 	}
 }

@@ -242,7 +242,7 @@ func sizeOfInstance(i *catalog.Instance, hashed int) Stored {
 
 func sizeOfTagRules(rules []catalog.TagRule) (size int) {
 	for _, r := range rules {
-		size += 64 + len(r.Tag) + len(r.Lock) + len(r.Epoch.Node) + len(r.Epoch.ID)
+		size += 64 + len(r.Tag) + len(r.Lock) + len(r.Epoch.Node) + len(r.Epoch.NodeID) + len(r.Epoch.ID)
 	}
 	return size
 }

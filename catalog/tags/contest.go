@@ -20,6 +20,8 @@ type Claimant struct {
 	FailedIndex uint64
 	// Kept says that it is critical, and a guard keeps it in the answers. The caller of [NewClaimant] sets it.
 	Kept bool
+	// NodeID is the ID of its node, or empty. Only [InEpoch] reads it, and its caller sets it.
+	NodeID string
 
 	nodeIndex uint64 // since which its node has had that condition
 	heldIndex uint64 // since which it is the holder, or 0

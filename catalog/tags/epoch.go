@@ -25,14 +25,14 @@ func InEpoch(members []*Claimant, holder *Claimant) (changed []*catalog.Instance
 	}
 
 	for _, m := range members {
-		isHolder := epoch.BelongsTo(m.Instance.Node, m.Instance.ID)
+		isHolder := epoch.SameHolder(m.ownEpoch())
 
 		rule := m.Rule
-		if !rule.Epoch.BelongsTo(epoch.Node, epoch.ID) {
-			rule.Epoch = epoch
+		if !rule.Epoch.SameHolder(epoch) {
 			rule.Behind = true
 		}
-		if isHolder || m.isReplicaIn(rule.Epoch) {
+		rule.Epoch = epoch
+		if isHolder || m.isReplicaIn(epoch) {
 			rule.Behind = false
 		}
 
@@ -51,7 +51,7 @@ func InEpoch(members []*Claimant, holder *Claimant) (changed []*catalog.Instance
 // currentEpoch returns the epoch of the holder, or else the newest one that a row remembers.
 func currentEpoch(members []*Claimant, holder *Claimant) (epoch catalog.Epoch) {
 	if holder != nil {
-		return catalog.Epoch{Node: holder.Instance.Node, ID: holder.Instance.ID, Index: holder.heldIndex}
+		return holder.ownEpoch()
 	}
 
 	for _, m := range members {
@@ -60,6 +60,22 @@ func currentEpoch(members []*Claimant, holder *Claimant) (epoch catalog.Epoch) {
 		}
 	}
 	return epoch
+}
+
+// ownEpoch returns the epoch that has the instance as its holder.
+func (c *Claimant) ownEpoch() catalog.Epoch {
+	return catalog.Epoch{Node: c.Instance.Node, NodeID: c.NodeID, ID: c.Instance.ID, Index: c.heldIndex}
+}
+
+// WithMarksOf returns an instance with the epochs and marks that it had in another row, before its node was renamed.
+func WithMarksOf(before, i *catalog.Instance) *catalog.Instance {
+	for _, was := range before.TagRules {
+		rule := i.TagRule(was.Tag)
+		rule.Epoch = was.Epoch
+		rule.Behind = was.Behind
+		i = withRule(i, rule)
+	}
+	return i
 }
 
 // isReplicaIn reports whether an instance's row shows that it has been a replica during an epoch.

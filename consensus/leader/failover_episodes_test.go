@@ -36,6 +36,7 @@ var (
 		{"failover by a restart", 1, (*story).failOverByRestart},
 		{"failover without the replica's agent", 1, (*story).failOverWithoutAgent},
 		{"failover without servers", 1, (*story).failOverWithoutServers},
+		{"failover after the host is replaced", 1, (*story).failOverLate},
 		{"switchover", 1, (*story).switchOver},
 		{"fence and promotion", 2, (*story).fence},
 		{"a database returns as it was", 5, (*story).bringBack},
@@ -256,9 +257,23 @@ func (s *story) rebuild() bool {
 	return true
 }
 
-// reinstall replaces a host by a new one of the same name. Its empty database is a primary, as a fresh Redis is.
 func (s *story) reinstall() bool {
-	h := s.pick(func(h *dbHost) bool { return h != s.newest })
+	s.replace(s.pick(func(h *dbHost) bool { return h != s.newest }))
+	return true
+}
+
+// failOverLate promotes a replica only after the primary's host has been replaced.
+func (s *story) failOverLate() bool {
+	return s.withReplica(func(old, replica *dbHost) {
+		s.newest = replica
+		s.replace(old)
+		s.settle()
+		s.promote(replica)
+	})
+}
+
+// replace puts a new host of the same name in the place of one. Its empty database is a primary, as a fresh Redis is.
+func (s *story) replace(h *dbHost) {
 	s.tell("(" + h.name + " is new)")
 
 	h.db.up.Store(false)
@@ -267,9 +282,9 @@ func (s *story) reinstall() bool {
 	s.wait(4)
 	s.removeNode(h)
 
+	h.id += len(s.hosts)
 	h.db.primary.Store(true)
 	s.boot(h)
-	return true
 }
 
 // absence takes a host out for a while, in one of the ways that must not give the name to a wrong database.

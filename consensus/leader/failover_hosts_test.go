@@ -67,6 +67,7 @@ type dbHost struct {
 	db    fakeRedis
 	dir   string
 	boots int
+	id    int // its node ID, which a fresh installation changes
 
 	agent  *dbAgent // nil while it is stopped
 	silent int      // seconds since the agent has last reported
@@ -79,7 +80,9 @@ type dbAgent struct {
 	runner  *probes.Runner
 }
 
-func (h *dbHost) node() catalog.Node { return catalog.Node{Name: h.name, Address: "10.0.0.1"} }
+func (h *dbHost) node() catalog.Node {
+	return catalog.Node{Name: h.name, ID: fmt.Sprintf("00000000-0000-0000-0000-%012d", h.id), Address: "10.0.0.1"}
+}
 
 // dbCluster is the servers, and the hosts of the service db.
 type dbCluster struct {
@@ -110,8 +113,8 @@ func newDBCluster(t *testing.T, singlePrimary, leaveOnTerminate bool) *dbCluster
 	c.setVerdict(&dbHost{name: "app"}, health.Alive) // a client that lives shows that the servers are not cut off
 	c.startServers()
 
-	for _, name := range []string{"a", "b", "c"} {
-		c.hosts = append(c.hosts, &dbHost{name: name, dir: t.TempDir()})
+	for n, name := range []string{"a", "b", "c"} {
+		c.hosts = append(c.hosts, &dbHost{name: name, id: n + 1, dir: t.TempDir()})
 	}
 	return c
 }
