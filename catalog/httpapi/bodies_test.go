@@ -8,12 +8,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/admission"
+	"muster/catalog/command"
 )
 
 // newGatedAgent returns an agent without a network, and its gates.
@@ -187,5 +190,37 @@ func TestAnIdleUploadYieldsItsRoom(t *testing.T) {
 		if w.Code != 200 || idle.Code != 429 {
 			t.Errorf("the waiting upload gets %d %s, and the idle one %d", w.Code, w.Body, idle.Code)
 		}
+	})
+}
+
+// stalledAgent stores each registration, and then waits for servers that do not answer.
+type stalledAgent struct{ fakeAgent }
+
+func (*stalledAgent) Register(by *command.Requester, _ catalog.ServiceDefinition, _ bool) error {
+	by.Stored()
+	time.Sleep(2 * time.Second)
+	return nil
+}
+
+func TestRegistrationsHoldNoRoomWhileTheServersStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		control := admission.New(func() int { return 0 }, slog.New(slog.DiscardHandler))
+		f := newFixture(t, func(c *Config, d *Deps) {
+			withoutNetwork(c, d)
+			d.Admission = control
+			d.Registrations = new(stalledAgent)
+		})
+
+		var programs sync.WaitGroup
+		for n := range 20 {
+			programs.Go(func() {
+				w := httptest.NewRecorder()
+				f.ServeHTTP(w, newPut("/v1/agent/service/register", serviceWithChecks(fmt.Sprint(n), 200, `{"TTL": "1m"}`)))
+				if w.Code != http.StatusOK {
+					t.Errorf("registration %d: %d %s", n, w.Code, w.Body)
+				}
+			})
+		}
+		programs.Wait()
 	})
 }

@@ -25,7 +25,8 @@ func (r *Request) AwaitRoomToDecode(extra int) error {
 	return err
 }
 
-func (r *Request) releaseDecoded() {
+// ReleaseDecoded gives the room back before the handler returns. It does nothing if the request holds none.
+func (r *Request) ReleaseDecoded() {
 	if r.leaveDecoded != nil {
 		r.leaveDecoded()
 		r.leaveDecoded = nil

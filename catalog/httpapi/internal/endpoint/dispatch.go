@@ -142,7 +142,7 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, req *Request, rt *Route, m 
 			return Response{}, err
 		}
 	}
-	defer req.releaseDecoded() // before the response, which a slow client may never read
+	defer req.ReleaseDecoded() // before the response, which a slow client may never read
 	res, err = m.Handler(req)
 	if err == nil && !res.forwarded {
 		d.logChange(req)
