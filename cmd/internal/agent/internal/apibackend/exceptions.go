@@ -63,9 +63,9 @@ func tagExceptions(snap *state.Snapshot) []api.TagException {
 	return slices.Compact(out) // each rival is a conflict of its own
 }
 
-// hasKeptOut reports whether an instance claims a role, but is behind.
+// hasKeptOut reports whether a healthy instance claims a role, but is behind.
 func hasKeptOut(snap *state.Snapshot, role tags.Role) bool {
-	return slices.ContainsFunc(snap.InstancesOf(role.Service), func(i *catalog.Instance) bool {
-		return i.TagRule(role.Tag).KeptOut()
+	return slices.ContainsFunc(snap.Entries(role.Service), func(e catalog.Entry) bool {
+		return e.Instance.TagRule(role.Tag).KeptOut() && e.Status().Healthy()
 	})
 }

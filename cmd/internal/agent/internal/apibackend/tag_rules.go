@@ -39,7 +39,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
 
-			if r.KeptOut() {
+			if r.KeptOut() && c.Status != catalog.Critical { // the claim of a dead host is outdated
 				out.KeptOut = append(out.KeptOut, describeKeptOut(c.Instance, r, hasHealthyHolder(s, c, r.Tag)))
 			}
 
@@ -144,7 +144,7 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 		return ": its node does not hold the tag's lock"
 	case slices.ContainsFunc(c.Checks, health.FromOverlay):
 		return "" // the evidence says why
-	case r.Behind: // this comes before the holder, whose row keeps the tag when its host dies
+	case r.Behind && c.Status != catalog.Critical: // this comes before the holder, whose row keeps the tag when its host dies
 		return ": it claims it, but single_primary keeps it out"
 	case holder != nil && holder.HasTag(r.Tag):
 		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
