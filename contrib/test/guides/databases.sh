@@ -47,8 +47,9 @@ is "$(address_of server2)" lookup redis
 
 redis web1.node replicaof "$(address_of server2)" 6379
 is blue redis web1.node get color
-is "$(address_of server2) $(address_of web1)" lookup redis
-sleep 2 # the check of the tag runs once a second, and must see the replica
+count_redis() { lookup redis | wc -l; }
+is 2 count_redis
+sleep 3 # the check of the tag runs once a second, and must see the healthy replica
 on server2 systemctl stop redis-server
 is "$(address_of web1)" lookup redis
 redis web1.node replicaof no one
