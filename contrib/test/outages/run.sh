@@ -105,6 +105,7 @@ python3 -B contrib/test/outages/without_files.py "${pid[4]}" "$net.4" >"$tmp/unp
 answers web 3 4
 save unprobed
 mv "$tmp/unprobed" "$tmp/scrapes/unprobed/n4"
+await 60 'the client probes again' exports 4 'checks_unprobed 0'
 
 # No agent has external_probes.enabled.
 curl -sSf -X PUT -o /dev/null "http://$net.1:8500/v1/catalog/register" -d "{\"Node\": \"rds\", \"Address\": \"$net.9\",
