@@ -14,6 +14,7 @@ import { steps as hostPolicies } from "./host-policies.mjs";
 import { steps as instances } from "./instances.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
+import { steps as manual } from "./manual.mjs";
 import { steps as nodes } from "./nodes.mjs";
 import { steps as operate } from "./operate.mjs";
 import * as outage from "./outage.mjs";
@@ -68,6 +69,7 @@ try {
   const { session } = await fill(agent);
   await run(browser, layout, { agent });
   await run(browser, manualSteps, { agent }, expected);
+  await run(browser, manual, { agent }, expected);
   await run(browser, pages, { agent, session });
   await run(browser, operate, { agent });
   await run(browser, timeline, { agent }, expected);

@@ -31,9 +31,11 @@ var static embed.FS
 var frameSource string
 
 // Handler serves the manual in files. It reads them at the first request, because most agents never get one.
-func Handler(files fs.FS) http.Handler {
+// hasUI says whether the agent also serves the web UI, to which each page then links.
+func Handler(files fs.FS, hasUI bool) http.Handler {
 	return handler{
 		files: files,
+		hasUI: hasUI,
 		book:  sync.OnceValues(func() (*book, error) { return readBook(files) }),
 		frame: sync.OnceValue(func() *template.Template { return template.Must(template.New("").Parse(frameSource)) }),
 	}
@@ -41,6 +43,7 @@ func Handler(files fs.FS) http.Handler {
 
 type handler struct {
 	files fs.FS
+	hasUI bool
 	book  func() (*book, error)
 	frame func() *template.Template
 }
@@ -48,6 +51,7 @@ type handler struct {
 // screen is what frame.html shows: a page, or else a message and the results of a search.
 type screen struct {
 	Root     string
+	HasUI    bool
 	Chapters []chapter
 	Page     *page
 
@@ -110,6 +114,7 @@ func (h handler) showResults(w http.ResponseWriter, b *book, query string) {
 
 func (h handler) show(w http.ResponseWriter, b *book, status int, s screen) {
 	s.Root = Root
+	s.HasUI = h.hasUI
 	s.Chapters = b.chapters
 
 	var out bytes.Buffer

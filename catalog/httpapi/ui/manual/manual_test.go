@@ -64,7 +64,7 @@ func find(h http.Handler, query string) []string {
 }
 
 func TestResponses(t *testing.T) {
-	h := Handler(sample())
+	h := Handler(sample(), false)
 	for _, c := range []struct {
 		rule, path string
 		status     int
@@ -73,7 +73,7 @@ func TestResponses(t *testing.T) {
 		{"the title is text", "use/hosts.md", 200, "<title>Hosts &amp; more? · muster</title>", ""},
 		{"anchors are those of code hosts", "use/hosts.md", 200, `<h1 id="hosts--more">`, ""},
 		{"a repeated heading gets a number", "use/hosts.md", 200, `<h2 id="notes-1">`, ""},
-		{"an example stays in its step", "use/hosts.md", 200, "&lt;invitation&gt;\n</code></pre>\n</li>", "replay"},
+		{"an example stays in its step", "use/hosts.md", 200, "&gt;\n</span></code></pre></div>\n</li>", "replay"},
 		{"raw HTML is dropped", "use/hosts.md", 200, "", "alert(1)"},
 		{"only embedded images are shown", "use/hosts.md", 200, `<img src="../diagrams/a.svg"`, "a.png"},
 		{"the sidebar marks the page", "use/hosts.md", 200, `aria-current="page">Hosts<`, `aria-current="page">Keys<`},
@@ -110,8 +110,21 @@ func TestResponses(t *testing.T) {
 	}
 }
 
+func TestPagesLinkToTheUIOnlyIfItIsServed(t *testing.T) {
+	for _, hasUI := range []bool{true, false} {
+		h := Handler(sample(), hasUI)
+
+		for _, name := range []string{"use/hosts.md", "search?q=revoke", "nothing.md"} {
+			links := strings.Contains(get(h, name).Body.String(), `href="/ui/"`)
+			if links != hasUI {
+				t.Errorf("%s links to the UI: %t, want %t", name, links, hasUI)
+			}
+		}
+	}
+}
+
 func TestSearch(t *testing.T) {
-	h := Handler(sample())
+	h := Handler(sample(), false)
 	for _, c := range []struct {
 		rule, query string
 		want        []string
@@ -141,7 +154,7 @@ func TestWrongRedirectsAreReported(t *testing.T) {
 		files := sample()
 		files["redirects.txt"].Data = []byte(line)
 
-		w := get(Handler(files), "index.md")
+		w := get(Handler(files, false), "index.md")
 		if w.Code != 500 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d %s, want 500 %s", line, w.Code, w.Body, want)
 		}

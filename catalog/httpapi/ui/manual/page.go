@@ -14,7 +14,9 @@ import (
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	extast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/renderer"
 	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
 )
 
 // minContents is the number of sections from which a page lists them.
@@ -67,13 +69,17 @@ func readPage(files fs.FS, name string) (*page, error) {
 	}
 	source = comment.ReplaceAll(source, nil)
 
-	markdown := goldmark.New(goldmark.WithExtensions(extension.Table))
+	markdown := goldmark.New(
+		goldmark.WithExtensions(extension.Table),
+		goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(exampleRenderer{}, 0))),
+	)
 	tree := markdown.Parser().Parse(text.NewReader(source))
 	if _, titled := tree.FirstChild().(*ast.Heading); !titled {
 		return nil, errors.New("the page must start with its title")
 	}
 	dropMissingImages(tree, files, path.Dir(name))
 	markDefinitions(tree, source)
+	makeTablesFocusable(tree)
 
 	p := &page{Path: name, Title: plainText(tree.FirstChild(), source), Moved: map[string]string{}}
 	p.split(tree, source)
@@ -109,6 +115,15 @@ func markDefinitions(tree ast.Node, source []byte) {
 		wide := n.Kind() == extast.KindTableHeader && n.ChildCount() >= minColumns
 		if wide && plainText(n.LastChild(), source) == "meaning" {
 			n.Parent().SetAttributeString("class", "definitions")
+		}
+	}
+}
+
+// makeTablesFocusable lets the keyboard scroll a table that is wider than the page.
+func makeTablesFocusable(tree ast.Node) {
+	for _, n := range descendants(tree) {
+		if n.Kind() == extast.KindTable {
+			n.SetAttributeString("tabindex", "0")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestReleasedLinksKeepWorking(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := Handler(docs.Files)
+	h := Handler(docs.Files, false)
 
 	for target := range strings.FieldsSeq(string(links)) {
 		name, anchor, _ := strings.Cut(target, "#")
@@ -90,7 +90,7 @@ func TestDiagramsAreServed(t *testing.T) {
 	if err != nil || len(diagrams) == 0 {
 		t.Fatalf("there are no diagrams: %v", err)
 	}
-	h := Handler(docs.Files)
+	h := Handler(docs.Files, false)
 
 	for _, name := range diagrams {
 		w := get(h, name)

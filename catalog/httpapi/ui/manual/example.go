@@ -1,0 +1,71 @@
+package manual
+
+import (
+	"html"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/renderer"
+	"github.com/yuin/goldmark/util"
+)
+
+// A box can take the focus, because the keyboard could not scroll its long lines otherwise. copy.js adds the button.
+const (
+	boxStart        = `<div class="example"><pre tabindex="0"><code>`
+	consoleBoxStart = `<div class="example console"><pre tabindex="0"><code>`
+	boxEnd          = "</code></pre></div>\n"
+)
+
+// exampleRenderer writes the code blocks of a page in place of goldmark's own renderer.
+type exampleRenderer struct{}
+
+// RegisterFuncs implements renderer.NodeRenderer.
+func (exampleRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
+	r.Register(ast.KindFencedCodeBlock, renderExample)
+	r.Register(ast.KindCodeBlock, renderExample)
+}
+
+func renderExample(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	if !entering {
+		return ast.WalkContinue, nil
+	}
+
+	text := string(n.Lines().Value(source))
+	fenced, isFenced := n.(*ast.FencedCodeBlock)
+
+	var err error
+	if isFenced && string(fenced.Language(source)) == "console" {
+		_, err = w.WriteString(consoleHTML(splitTranscript(text)))
+	} else {
+		_, err = w.WriteString(boxStart + html.EscapeString(text) + boxEnd)
+	}
+	return ast.WalkContinue, err
+}
+
+// consoleHTML marks the prompts, commands and output of a console example.
+//
+// It starts a new box whenever the prompt changes. A box is copied as a whole, and the copy has no prompts, so a box
+// with commands for two hosts would invite the reader to run all of them on one.
+func consoleHTML(exchanges []exchange) string {
+	var b strings.Builder
+	b.WriteString(consoleBoxStart)
+
+	for i, e := range exchanges {
+		if i > 0 && e.Prompt != exchanges[i-1].Prompt {
+			b.WriteString(boxEnd + consoleBoxStart)
+		}
+
+		writePart(&b, "prompt", e.Prompt)
+		writePart(&b, "command", e.Command)
+		writePart(&b, "output", e.Output)
+	}
+
+	b.WriteString(boxEnd)
+	return b.String()
+}
+
+func writePart(b *strings.Builder, class, text string) {
+	if text != "" {
+		b.WriteString(`<span class="` + class + `">` + html.EscapeString(text) + "</span>")
+	}
+}
