@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Follows use/without-agent.md with real resolvers. A host without an agent judges by what glibc finds.
+# Follows use/without-agent.md and "External services" of use/services.md with real resolvers. A host without an agent
+# judges by what glibc finds.
 # Usage: contrib/test/agentless/run.sh [MUSTER-BINARY]. Needs root.
 # shellcheck disable=SC2154 # site.sh sets them
 . "$(dirname "$0")/../lib.sh"
@@ -13,8 +14,10 @@ finds() {
   for resolver in "${resolvers[@]}"; do is "$2" lookup "$resolver" "$1"; done
 }
 
-# follow HOST TEXT: runs the guide's command with this text.
-follow() { block_with "$guide" sh "$2" | sed 's/^sudo muster//' | xargs ip netns exec "$1" "$MUSTER"; }
+services_guide=$repo/contrib/docs/use/services.md
+
+# follow HOST TEXT: runs the command with this text from the guide to services.
+follow() { block_with "$services_guide" sh "$2" | sed 's/^sudo muster//' | xargs ip netns exec "$1" "$MUSTER"; }
 
 restart() {
   stop "${pid[$1]}"
@@ -35,6 +38,11 @@ for resolver in "${resolvers[@]}"; do
 done
 exits 7 curl -s 10.0.0.1:8500 # HTTP stays closed
 
+step "the guide's delegation has the name servers and addresses that muster lists"
+delegated=$(block_with "$guide" '' 'IN NS' | awk '$3 == "A" {print $1 ".example.com.=" $4}' | sort | xargs)
+listed() { dig +noall +additional @10.0.0.1 internal.example.com NS | awk '{print $1 "=" $5}'; }
+is "$delegated" listed
+
 step 'a delegation of one datacenter fails'
 new_host partial 110
 start_parent partial $'dc1.internal NS server1\nserver1 A 10.0.0.1'
@@ -50,7 +58,7 @@ for n in 21 22; do
   pid[machine$n]=$!
 done
 both='10.0.0.21 10.0.0.22'
-give_servers reports reports-a
+guide=$services_guide give_servers reports reports-a
 is 6 json '[.Names[0].Considered[] | select(.Status == "passing")] | length' muster web1 why reports
 is "$both" dig +short @10.0.0.1 reports.service.consul
 finds reports "$both"
@@ -104,7 +112,7 @@ await_match 30 'why says so' "$nobody" muster web1 why orders
 await_match 30 'doctor says so' "warn$nobody" findings web1 external
 
 new_host prober 12
-block_with contrib/docs/use/services.md json external_probes | save prober probes
+block_with "$services_guide" json external_probes | save prober probes
 join prober Client
 await_match 30 'an agent probes' '*prober sees it passing*' muster web1 why -verbose orders
 is '' findings web1 external

@@ -20,13 +20,17 @@ open_page use/services.md
 add_web web1
 is 'hello from web1' fetch v1.web.service.consul:8080
 
-on web1 openssl req -x509 -newkey ed25519 -nodes -subj /CN=shop -addext subjectAltName=DNS:shop.example.com \
-  -keyout /root/shop.key -out /etc/ssl/shop-ca.pem
+on web1 openssl req -x509 -newkey ed25519 -nodes -subj /CN=shop \
+  -addext subjectAltName=DNS:shop.example.com,DNS:shop.service.consul -keyout /root/shop.key -out /etc/ssl/shop-ca.pem
 serve_shop 127.0.0.1
 define web1 tls_ca_file shop
 stays_out shop 'connection refused'
 serve_shop "$(address_of web1)"
-is 200 status_of -k https://shop.service.consul:8443
+
+# As use/lookups.md says, a caller accepts only those names that the certificate lists.
+on web1 cat /etc/ssl/shop-ca.pem | on server1 tee /root/shop-ca.pem >/dev/null
+is 200 status_of --cacert /root/shop-ca.pem https://shop.service.consul:8443
+exits 60 fetch --cacert /root/shop-ca.pem https://shop.service.dc1.consul:8443
 
 save web1 json enable_local_script_checks /etc/muster.d/scripts.json
 on web1 systemctl restart muster

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"muster/contrib/docs"
@@ -64,25 +65,52 @@ func TestRealQueriesFindTheirSection(t *testing.T) {
 		{"semaphore", "reference/commands.md#lock"},
 	}
 
-	b, err := readBook(docs.Files)
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	for _, test := range tests {
-		results, err := search(b.sections, test.query)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		var best []string
-		for _, r := range results[:min(len(results), worstRank)] {
-			best = append(best, r.Section.Page.Path+"#"+r.Section.ID)
-		}
+		best := bestSections(t, test.query, worstRank)
 		if !slices.Contains(best, test.want) {
 			t.Errorf("%q finds %q, want %s among them", test.query, best, test.want)
 		}
 	}
+}
+
+// Several sections mention each of these subjects, but only one has the recommended recipe.
+func TestRecommendedSectionsComeFirst(t *testing.T) {
+	tests := []struct{ query, want string }{
+		{"RDS", "use/databases.md#use-a-managed-database-such-as-rds"},
+		{"managed database", "use/databases.md#use-a-managed-database-such-as-rds"},
+		{"Alertmanager", "use/monitoring.md#get-notified-with-alertmanager"},
+		{"cron", "use/keys-and-locks.md#run-a-cron-job-on-one-host"},
+		{"what happens when all instances fail", "use/services.md#when-all-instances-fail-together"},
+	}
+
+	for _, test := range tests {
+		best := bestSections(t, test.query, 1)
+		if !slices.Contains(best, test.want) {
+			t.Errorf("%q finds %q first, want %s", test.query, best, test.want)
+		}
+	}
+}
+
+var shippedBook = sync.OnceValues(func() (*book, error) { return readBook(docs.Files) })
+
+// bestSections searches the shipped manual, and returns the links of at most n results, the best first.
+func bestSections(t *testing.T, query string, n int) []string {
+	t.Helper()
+
+	b, err := shippedBook()
+	if err != nil {
+		t.Fatal(err)
+	}
+	results, err := search(b.sections, query)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var best []string
+	for _, r := range results[:min(len(results), n)] {
+		best = append(best, r.Section.Page.Path+"#"+r.Section.ID)
+	}
+	return best
 }
 
 func TestDiagramsAreServed(t *testing.T) {
