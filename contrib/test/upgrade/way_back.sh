@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh and hosts.sh
 # An enrolled cluster returns to the old release after its level has risen. The steps and their price are those of
-# "Go back by a snapshot" in run/upgrades.md.
+# "Roll back by a snapshot" in reference/enrolment.md.
 
 way_back() {
   start_small_old_cluster
