@@ -10,7 +10,7 @@ all:
     muster_settings: &settings
       # For Prometheus. Its token travels in plain text, so let only Prometheus through to port 8500.
       addresses: {http: 0.0.0.0}
-      # The checks for PostgreSQL and MariaDB are scripts.
+      # Allows script checks in muster_services. Remove it if you have none.
       enable_local_script_checks: true
 
     # Prometheus finds the agents by this service.

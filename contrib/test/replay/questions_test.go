@@ -86,7 +86,7 @@ var questions = []struct{ question, cue, page, heading, answer string }{
 	{"Why does curl reject the certificate of my service?",
 		"TLS with service names", "use/lookups.md", "Certificates for service names", "subject alternative names"},
 	{"How do I register a machine that has no agent?",
-		"runs no agent", "use/services.md", "External services", "three of"},
+		"runs no agent", "use/services.md", "External services", "Save the same file"},
 	{"How do I notice that a key has changed?",
 		"watch for changes", "use/keys-and-locks.md", "Watch a key for changes", "muster watch"},
 	{"How does nginx follow my instances?",
