@@ -7,6 +7,8 @@ type DNSExceptions struct {
 	Failure   string `json:",omitempty"`
 	Instances []InstanceException
 	Tags      []TagException
+	// Claims names the instances that compete for an exclusive tag. It omits a holder that nobody competes with.
+	Claims []TagClaim `json:",omitempty"`
 	// Unobserved are the first 500 checks whose status is old, because certainly nobody probes them.
 	Unobserved []UnobservedCheck `json:",omitempty"`
 }
@@ -32,3 +34,20 @@ type TagException struct {
 	Vacant       bool   // otherwise several instances claim it
 	Why          string // for people
 }
+
+// TagClaim is the claim of one instance to an exclusive tag.
+type TagClaim struct {
+	Service, Tag string
+	Node, ID     string
+	Standing     ClaimStanding
+}
+
+// ClaimStanding says what has become of a claim.
+type ClaimStanding string
+
+// The standings of claims.
+const (
+	ClaimHolder  ClaimStanding = "holder"   // the instance has the tag
+	ClaimRival   ClaimStanding = "rival"    // the instance is healthy, but another has the tag
+	ClaimKeptOut ClaimStanding = "kept-out" // single_primary ignores the claim, because the instance may lack writes
+)

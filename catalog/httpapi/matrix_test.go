@@ -149,6 +149,7 @@ func (webExplainer) Exceptions() api.DNSExceptions {
 	return api.DNSExceptions{
 		Instances:  []api.InstanceException{{Service: "web", Node: "n1", Why: "10.0.0.1 is late"}},
 		Tags:       []api.TagException{{Service: "web", Tag: "10.0.0.1"}},
+		Claims:     []api.TagClaim{{Service: "web", Node: "n1", Tag: "10.0.0.1"}},
 		Unobserved: []api.UnobservedCheck{{Service: "web", Node: "n1", Why: "10.0.0.1 is refused"}},
 	}
 }

@@ -31,6 +31,9 @@ func (h *handlers) exceptions(r *endpoint.Request) (endpoint.Response, error) {
 	all.Tags = endpoint.Readable(r, all.Tags, func(t api.TagException) error {
 		return r.Check(acl.Service, acl.Read, t.Service)
 	})
+	all.Claims = endpoint.Readable(r, all.Claims, func(c api.TagClaim) error {
+		return cmp.Or(r.Check(acl.Service, acl.Read, c.Service), r.Check(acl.Node, acl.Read, c.Node))
+	})
 	all.Unobserved = endpoint.Readable(r, all.Unobserved, func(c api.UnobservedCheck) error {
 		if c.Service == "" {
 			return r.Check(acl.Node, acl.Read, c.Node)

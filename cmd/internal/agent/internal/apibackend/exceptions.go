@@ -14,9 +14,11 @@ import (
 // Exceptions implements httpapi.Explainer.
 func (x *Explainer) Exceptions() api.DNSExceptions {
 	instances, failure := x.DNS.Exceptions()
+	snap := x.Node.Overlay.Snapshot()
 	out := api.DNSExceptions{
 		Instances: make([]api.InstanceException, len(instances)),
-		Tags:      tagExceptions(x.Node.Overlay.Snapshot()),
+		Tags:      tagExceptions(snap),
+		Claims:    contestedClaims(snap),
 	}
 	if failure != nil {
 		out.Failure = failure.String()
