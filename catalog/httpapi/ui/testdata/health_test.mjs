@@ -92,6 +92,10 @@ assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s
 for (const [Why, note] of [
   ["flaky: it fails some of its probes", { short: "flaky, in DNS", why: "it fails some of its probes" }],
   ["slow: its probe is overdue", { short: "slow, in DNS", why: "its probe is overdue" }],
+  [
+    "the database refuses the check's login, which counts as slow",
+    { short: "slow, in DNS", why: "the database refuses the check's login, which counts as slow" },
+  ],
   ["another reason", { short: "slow or flaky, in DNS", why: "another reason" }],
 ]) {
   const service = { name: "web", counts: { passing: 1, warning: 0 }, instances: [{ node: "n", id: "0", status: "passing" }] };
