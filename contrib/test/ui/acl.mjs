@@ -54,7 +54,7 @@ export const steps = {
     for (const name of ["Save", "Delete"]) await eventually(async () => assert.ok(await view.getByRole("button", { name, exact: true }).isDisabled()));
     await eventually(async () => assert.equal(await view.getByLabel("Value").inputValue(), "value of shop/settings"));
     await visit(view, agent.base, "#/kv/shop/banner");
-    await view.locator(".facts dt", { hasText: "Index" }).waitFor();
+    await view.locator(".facts dt", { hasText: "Size" }).waitFor();
     await view.getByLabel("Value").fill("Sale");
     await view.getByRole("button", { name: "Save" }).click();
     await view.locator("form.edit [role=status]", { hasText: "Saved." }).waitFor();

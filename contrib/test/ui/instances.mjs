@@ -11,7 +11,7 @@ import { visit } from "./pages.mjs";
  * @returns {boolean}
  */
 function showsNumber(name) {
-  const text = name.querySelector("bdi").firstChild;
+  const text = name.ownerDocument.createTreeWalker(name, NodeFilter.SHOW_TEXT).nextNode();
   const start = text.data.search(/\d/);
 
   const range = name.ownerDocument.createRange();

@@ -6,7 +6,7 @@ import { visit } from "./pages.mjs";
 
 const stored = async (agent, key) => Buffer.from((await agent.get(`/v1/kv/${encodeURIComponent(key)}`))[0].Value ?? "", "base64").toString();
 const awaitStatus = (view, text) => view.locator("form.edit [role=status]", { hasText: text }).waitFor();
-const awaitLoaded = (view) => view.locator(".facts dt", { hasText: "Index" }).waitFor();
+const awaitLoaded = (view) => view.locator(".facts dt", { hasText: "Size" }).waitFor();
 
 export const steps = {
   async "keys are browsed by folder and update live"({ view, agent }) {

@@ -161,7 +161,8 @@ export const steps = {
   async "sessions show what they hold, and end"({ view, agent, session }) {
     await visit(view, agent.base, "#/sessions");
     await row(view, "cron-leader").waitFor();
-    await view.locator(".locks tbody tr", { hasText: "leader/cron" }).getByRole("link", { name: session }).click();
+    await view.locator(".locks tbody tr", { hasText: "leader/cron" }).getByRole("link", { name: "cron-leader" }).click();
+    await view.waitForURL(`**/sessions/${session}`);
     await view.locator("tr [aria-current=true]", { hasText: "cron-leader" }).waitFor();
     await row(view, "migration").getByRole("button", { name: "End" }).click();
     await view.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
@@ -195,9 +196,10 @@ export const steps = {
     const card = (name) => view.locator(".card", { hasText: name });
     await card("Leader").getByText("web1").waitFor();
     await eventually(async () => assert.match(await card("Catalog age").locator(".value").textContent(), /^\D\d+(\.\d+)? m?s$/));
-    const before = Number(await card("Catalog index").locator(".value").textContent());
+    const index = async () => Number(await view.locator(".details .facts div", { hasText: "Catalog index" }).locator("code").textContent());
+    const before = await index();
     await agent.put("/v1/kv/empty", "");
-    await view.waitForFunction((n) => Number([...document.querySelectorAll(".card")].find((c) => c.textContent.includes("Catalog index")).querySelector(".value").textContent) > n, before);
+    await eventually(async () => assert.ok(await index() > before));
     await view.locator("table.plain tr", { hasText: "web1" }).getByText("leader").waitFor();
   },
 

@@ -43,7 +43,7 @@ export const steps = {
   async "an agent that refuses writes makes the page read-only"({ view, agent }) {
     await view.route("**/v1/kv/**", (route) => (route.request().method() === "PUT" ? route.fulfill({ status: 403, body: "writes are refused here" }) : route.continue()));
     await visit(view, agent.base, "#/kv/app/banner");
-    await view.locator(".facts dt", { hasText: "Index" }).waitFor();
+    await view.locator(".facts dt", { hasText: "Size" }).waitFor();
     await view.getByLabel("Value").fill("refused");
     await view.getByRole("button", { name: "Save" }).click();
     await view.locator("#notices", { hasText: "read-only" }).waitFor();

@@ -1,7 +1,8 @@
 // Shows one token, policy or role and what it allows. Secrets are never shown.
 
 import { follow, path } from "./api.js";
-import { facts, h, redraw, time } from "./dom.js";
+import { detailsSection, indexesOf } from "./details.js";
+import { facts, h, preformatted, redraw, time } from "./dom.js";
 import { isHostPolicy, policyName } from "./host-policy.js";
 
 const within = (datacenters) => (datacenters?.length ? ` in ${datacenters.join(", ")}` : "");
@@ -18,6 +19,9 @@ export function granted(row) {
   return [...[...(row.Roles ?? []), ...(row.Policies ?? [])].map((link) => linkName(row, link)), ...identities(row)];
 }
 
+// tokenName returns the description of a token. The start of its ID tells apart those that have none.
+export function tokenName({ AccessorID, Description }) { return Description || `unnamed token ${AccessorID.slice(0, 8)}`; }
+
 // linkName names a role or policy of a row. A list of tokens lacks the descriptions of their policies. The token of a
 // host has the same one as its policy, unless somebody has added the policy of another host.
 function linkName(row, link) {
@@ -33,7 +37,7 @@ const where = { tokens: (id) => `${path("/v1/acl/token/", id)}?expanded`, polici
 export function aclRow(app, kind, id) {
   const stop = new AbortController(), body = h("div"), title = h("span", null, id);
   follow(where[kind](id), stop.signal, (row) => {
-    title.textContent = row?.Name ? policyName(row) : row?.Description || id;
+    if (row) title.textContent = kind === "tokens" ? tokenName(row) : policyName(row);
     redraw(body, row ? show(app, kind, row) : h("p", { class: "empty" }, "It does not exist, or no longer."));
   }, (error) => {
     app.showError("acl", error);
@@ -48,12 +52,13 @@ export function aclRow(app, kind, id) {
 function show(app, kind, row) {
   const links = (to, list) => (list?.length ? list.map((link, i) => [i > 0 && ", ", h("a", { key: link.ID, href: app.link("access", to, link.ID) }, linkName(row, link))]) : "");
   return [
-    facts([["ID", row.AccessorID ?? row.ID], ["Name", isHostPolicy(row) ? row.Name : ""], ["Description", row.Description], ["Roles", links("roles", row.Roles)], ["Policies", links("policies", row.Policies)],
+    facts([["Name", isHostPolicy(row) ? row.Name : ""], ["Description", row.Description], ["Roles", links("roles", row.Roles)], ["Policies", links("policies", row.Policies)],
       ["Identities", identities(row).join("; ")], ["Datacenters", row.Local ? "only this one" : (row.Datacenters ?? []).join(", ")],
-      ["Created", row.CreateTime && time(row.CreateTime)], ["Expires", row.ExpirationTime && time(row.ExpirationTime, "until")]]),
-    kind === "policies" && [h("h2", null, "Rules"), h("pre", { class: "records" }, row.Rules || "none")],
+      ["Created", Date.parse(row.CreateTime) > 0 ? time(row.CreateTime) : ""], ["Expires", row.ExpirationTime && time(row.ExpirationTime, "until")]]),
+    detailsSection([["Accessor ID", row.AccessorID], ["ID", row.ID], ...indexesOf(row)]),
+    kind === "policies" && [h("h2", null, "Rules"), preformatted(row.Rules || "none", { class: "records" })],
     kind === "tokens" && [h("h2", null, "Rules of all policies"),
-      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", { key: p.ID }, policyName(p)), h("pre", { key: p.ID, class: "records" }, p.Rules || "none")]),
+      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", { key: p.ID }, policyName(p)), preformatted(p.Rules || "none", { key: p.ID, class: "records" })]),
       !row.ExpandedPolicies?.length && h("p", { class: "empty" }, `None. The default policy (${row.AgentACLDefaultPolicy}) applies.`)],
   ];
 }

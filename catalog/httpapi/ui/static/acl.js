@@ -1,6 +1,6 @@
 // Lists tokens, policies and roles.
 
-import { aclRow, granted } from "./acl-row.js";
+import { aclRow, granted, tokenName } from "./acl-row.js";
 import { follow } from "./api.js";
 import { h, time } from "./dom.js";
 import { matches } from "./health.js";
@@ -12,7 +12,7 @@ const names = (list) => (list ?? []).join(", ");
 
 // kinds describes each list. name returns a row's display name.
 const kinds = {
-  tokens: { title: "Tokens", path: "/v1/acl/tokens", id: (t) => t.AccessorID, name: (t) => t.Description || t.AccessorID,
+  tokens: { title: "Tokens", path: "/v1/acl/tokens", id: (t) => t.AccessorID, name: tokenName,
     columns: [{ title: "Token" }, { title: "Allows", class: "wide" }, { title: "Expires", class: "status" }],
     cells: (t) => [names(granted(t)), t.ExpirationTime ? time(t.ExpirationTime, "until") : "never"] },
   policies: { title: "Policies", path: "/v1/acl/policies", id: (p) => p.ID, name: (p) => policyName(p),

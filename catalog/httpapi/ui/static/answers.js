@@ -15,9 +15,12 @@ export class Answers {
   #tags = new Map();
   #out = new Map(); // why an instance is out, by instanceKey
   #unobserved = new Map(); // the checks that nobody probes, by lower-case node name
+  #claims = new Map(); // the claims to contested tags, by lower-case service name
+  #claimsOfInstance = new Map(); // the same, by instanceKey
 
   constructor(app, changed) {
-    if (!datacenter) this.#follow(app, changed);
+    // loaded resolves after the first request, whatever its result.
+    this.loaded = new Promise((resolve) => (datacenter ? resolve() : this.#follow(app, changed, resolve)));
   }
 
   close() { this.#stop.abort(); }
@@ -56,7 +59,19 @@ export class Answers {
     return why && validInDNS(service) ? why : undefined;
   }
 
-  async #follow(app, changed) {
+  // claimsIn returns the claims to the contested tags of a service, as claims.js describes them.
+  claimsIn(service) { return this.#claims.get(service.toLowerCase()) ?? []; }
+
+  // claimsOf returns those of one instance.
+  claimsOf({ node, id }) { return this.#claimsOfInstance.get(instanceKey(node, id)) ?? []; }
+
+  // contestedBy returns the tags that an instance claims without having them, or undefined if the agent does not say.
+  contestedBy(instance) {
+    if (!this.#all) return undefined;
+    return this.claimsOf(instance).filter((claim) => claim.Standing !== "holder").map((claim) => claim.Tag);
+  }
+
+  async #follow(app, changed, onLoaded) {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       let failure = null;
@@ -73,8 +88,13 @@ export class Answers {
         this.#tags = groupBy("Service", all?.Tags);
         this.#unobserved = groupBy("Node", all?.Unobserved);
         this.#out = reasonsToBeOut(all?.Instances);
+
+        const claims = claimsWithContext(all ?? {});
+        this.#claims = groupBy("Service", claims);
+        this.#claimsOfInstance = groupByKey(claims, (claim) => instanceKey(claim.Node, claim.ID));
         changed();
       }
+      onLoaded();
 
       await sleep(retryDelay(failure, pollMs), signal);
       await untilVisible(signal);
@@ -89,10 +109,21 @@ function reasonsToBeOut(exceptions = []) {
   return new Map(out.map((x) => [instanceKey(x.Node, x.ID), x.Why]));
 }
 
-function groupBy(field, exceptions = []) {
+// claimsWithContext adds to each claim the holder of its tag, and whether that tag is vacant.
+function claimsWithContext({ Claims = [], Tags = [] }) {
+  const roleOf = ({ Service, Tag }) => JSON.stringify([Service, Tag]).toLowerCase();
+  const holders = new Map(Claims.filter((claim) => claim.Standing === "holder").map((claim) => [roleOf(claim), claim]));
+  const vacancies = new Set(Tags.filter((tag) => tag.Vacant).map(roleOf));
+
+  return Claims.map((claim) => ({ ...claim, holder: holders.get(roleOf(claim)), vacant: vacancies.has(roleOf(claim)) }));
+}
+
+function groupBy(field, exceptions = []) { return groupByKey(exceptions, (x) => x[field].toLowerCase()); }
+
+function groupByKey(exceptions, keyOf) {
   const groups = new Map();
   for (const x of exceptions) {
-    const key = x[field].toLowerCase();
+    const key = keyOf(x);
     if (!groups.has(key)) groups.set(key, []);
     groups.get(key).push(x);
   }

@@ -133,7 +133,7 @@ function unlock() {
 function showFailure() {
   if (!catalog.refusal) {
     const text = catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying.";
-    main.replaceChildren(h("p", { class: "empty" }, text));
+    main.replaceChildren(h("h1", { class: "hidden" }, "No catalog"), h("p", { class: "empty" }, text));
     return;
   }
 

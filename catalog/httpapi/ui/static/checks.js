@@ -2,7 +2,7 @@
 
 import { find, get, path } from "./api.js";
 import { datacenter } from "./datacenter.js";
-import { badge, h, redraw, time } from "./dom.js";
+import { badge, h, preformatted, redraw, time } from "./dom.js";
 import { order, rewordFlaky, statusOf } from "./health.js";
 
 const maxTransitions = 20;
@@ -25,11 +25,17 @@ export function checkList(app, checks, known, unobserved) {
       h("p", { class: "line" }, badge(status), h("strong", null, name),
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
       unobservedLine(unobserved.find((c) => c.CheckID === check.CheckID)),
-      output && h("pre", null, rewordFlaky(output)),
+      output && preformatted(rewordFlaky(output)),
       check.Notes && h("p", { class: "dim" }, check.Notes),
       now && stateLine(app, check, now),
       history(app, check));
   }));
+}
+
+// checkIDs returns the IDs of checks with their labels, for detailsSection.
+export function checkIDs(checks) {
+  const registered = checks.filter((check) => check.CheckID !== "serfHealth");
+  return registered.map((check) => [`ID of the check "${check.Name || check.CheckID}"`, check.CheckID]);
 }
 
 function unobservedLine(check) {
@@ -41,7 +47,7 @@ export function tagCheckList(tagChecks) {
   return h("ul", { class: "checks tag-checks" }, tagChecks.map(({ Tag, Check }) =>
     h("li", { class: "check", key: Tag },
       h("p", { class: "line" }, badge(Check.Status), h("strong", null, `tag ${Tag}`)),
-      Check.Output && h("pre", null, rewordFlaky(Check.Output)),
+      Check.Output && preformatted(rewordFlaky(Check.Output)),
       h("p", { class: "dim" }, `${Check.Status} `, time(Check.Since, Check.OrBefore ? "atLeast" : "for"),
         ". This check decides only about the tag."))));
 }

@@ -2,9 +2,11 @@
 
 import { retryDelay, get, sleep } from "./api.js";
 import { datacenter } from "./datacenter.js";
-import { badge, facts, h, redraw, table, time } from "./dom.js";
+import { badge, h, redraw, table, time } from "./dom.js";
 import { duration, memberStatus, notReporting } from "./health.js";
+import { hostName, nodeLink } from "./host-name.js";
 import { sourceTable } from "./sources.js";
+import { agentFacts, agentProblems } from "./this-agent.js";
 
 const pollMs = 3000; // ms between two polls; these values have no blocking query
 const patienceMs = 2000;
@@ -79,42 +81,51 @@ function roleOf({ Leader, Voter, byLeader, status }) {
 }
 
 function show(app, self, raft, health, members, sources) {
-  const { catalog = {}, raft: own = {}, consul = {}, serf_lan: lan = {}, runtime = {} } = self.Stats;
+  const { catalog = {}, serf_lan: lan = {} } = self.Stats;
   const others = Object.entries(self.Datacenters ?? {}).sort();
   const servers = serversOf(raft, health, members), leader = servers.find((s) => s.Leader), groups = histories(members);
   const top = Math.max(...servers.map((s) => s.index ?? 0));
   return [
     groups.length > 1 && h("p", { role: "alert" }, badge("critical", "different data"), ` Servers hold different data: ${groups.join("; ")}. Run "muster doctor", or see the runbook.`),
+    agentProblems(self),
     h("div", { class: "cards" },
-      leader ? card("Leader", leader.Node, leader.Address, "passing") : card("Leader", raft.failure ? "unknown" : "none", raft.failure ?? "The cluster refuses writes", "critical"),
+      leader ? card("Leader", hostName(leader.Node), leader.Address, "passing") : card("Leader", raft.failure ? "unknown" : "none", raft.failure ?? "The cluster refuses writes", "critical"),
       serverCard(servers, health),
-      !datacenter && card("Catalog index", catalog.index, `on this agent, ${self.Config.NodeName}`),
       !datacenter && card("Catalog age", duration(catalog.age), "since this agent's catalog was last current", catalog.ready === "true" && !app.freshness.stale ? "passing" : "warning"),
       !datacenter && memberCard(lan, notReporting(members))),
     h("h2", null, "Raft peers"),
-    table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Last index", "wide"], ["Behind", "wide"], ["Version", "wide"]], servers.map((s) => [
-      h("a", { href: app.link("nodes", s.Node) }, s.Node), healthBadge(s), roleOf(s), s.Address, duration(s.byLeader?.LastContact),
-      s.index ? String(s.index) : "", leader && s.index ? String(top - s.index) : "", s.version ?? ""])),
+    table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Log", "wide"], ["Version", "wide"]], servers.map((s) => [
+      nodeLink(app, s.Node), healthBadge(s), roleOf(s), s.Address, duration(s.byLeader?.LastContact),
+      leader && s.index ? lagText(top - s.index) : "", s.version ?? ""])),
     others.length > 0 && h("h2", null, "Other datacenters"),
-    others.length > 0 && table("Other datacenters", ["Datacenter", "State", ["Unreachable", "wide"], ["Age of the local copy", "wide"], ["Servers alive", "wide"]], others.map(([name, at]) => [
-      name, badge(at.LostSince ? "critical" : "passing", at.LostSince ? "unreachable" : "reachable"), at.LostSince ? time(at.LostSince, "for") : "",
+    others.length > 0 && table("Other datacenters", ["Datacenter", "State", ["Age of the local copy", "wide"], ["Servers alive", "wide"]], others.map(([name, at]) => [
+      name, at.LostSince ? [badge("critical", "unreachable"), " ", time(at.LostSince, "for")] : badge("passing", "reachable"),
       duration(at.CopyAge) || "no copy", at.Servers ? `${at.Alive} of ${at.Servers}` : ""])),
     h("h2", null, "Sources of this agent's services"),
     sourceTable(sources),
     h("h2", null, "This agent"),
-    facts([["Node", h("a", { href: app.link("nodes", self.Config.NodeName) }, self.Config.NodeName)], ["Datacenter", self.Config.Datacenter], ["Role", self.Config.Server ? "server" : "client"], ["Version", self.Config.MusterVersion],
-      ["Raft state", own.state], ["Term", own.term], ["Commit index", own.commit_index], ["Applied index", own.applied_index], ["Last snapshot", own.last_snapshot_index],
-      ["Disk stalled", own.disk_stalled], ["Datacenters", consul.known_datacenters], ["Uptime", runtime.uptime], ["Go", runtime.version]]),
+    agentFacts(app, self, servers),
   ];
 }
 
 // memberCard counts the members, and names the first few of those that reach no server.
 function memberCard({ alive, failed, left }, silent) {
-  const counts = `${failed} failed, ${left} left`;
-  if (silent.length === 0) return card("Members", alive, `alive; ${counts}`, failed === "0" ? "passing" : "critical");
-
   const names = silent.slice(0, 3).join(", ") + (silent.length > 3 ? ", …" : "");
-  return card("Members", alive, `alive; ${silent.length} not reporting (${names}), ${counts}`, failed === "0" ? "warning" : "critical");
+  const remarks = [
+    silent.length > 0 && `${silent.length} not reporting (${names})`,
+    Number(failed) > 0 && `${failed} failed`,
+    Number(left) > 0 && `${left} left`,
+  ].filter(Boolean);
+
+  const text = remarks.length > 0 ? `alive; ${remarks.join(", ")}` : "alive";
+  if (failed !== "0") return card("Members", alive, text, "critical");
+  return card("Members", alive, text, silent.length > 0 ? "warning" : "passing");
+}
+
+// lagText says how many entries of the raft log a server lacks.
+function lagText(entries) {
+  if (entries === 0) return "up to date";
+  return `${entries} ${entries === 1 ? "entry" : "entries"} behind`;
 }
 
 // serverCard shows how many servers are alive, and what that means for writes.
@@ -134,5 +145,5 @@ function faultTolerance(servers, { failure, Healthy, FailureTolerance }) {
 }
 
 function card(title, value, text, status) {
-  return h("div", { class: "card" }, h("h3", null, title), h("p", { class: "value" }, status && badge(status, ""), value ?? "–"), h("p", { class: "dim" }, text));
+  return h("div", { class: "card" }, h("h2", null, title), h("p", { class: "value" }, status && badge(status, ""), value ?? "–"), h("p", { class: "dim" }, text));
 }

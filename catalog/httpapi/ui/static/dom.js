@@ -39,6 +39,15 @@ export function facts(pairs) {
     .map(([name, value]) => h("div", { key: name }, h("dt", null, name), h("dd", null, value))));
 }
 
+// metadata shows the user's keys and values under a heading such as "h2", or nothing if no key has a value.
+export function metadata(heading, meta) {
+  const pairs = Object.entries(meta ?? {}).filter(([, value]) => value !== "");
+  return pairs.length > 0 && h("div", { key: "metadata" }, h(heading, null, "Metadata"), facts(pairs));
+}
+
+// preformatted shows text with its line breaks. It can take the focus, so that the keyboard can scroll a long text.
+export function preformatted(text, properties) { return h("pre", { ...properties, tabindex: "0" }, text); }
+
 const forms = { ago: (then, now) => `${ago(then, now)} ago`, for: (then, now) => `for ${ago(then, now)}`, atLeast: (then, now) => `for at least ${ago(then, now)}`,
   until: (then, now) => (then > now ? `in ${ago(now, then)}` : "now") };
 

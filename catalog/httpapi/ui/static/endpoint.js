@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import { address } from "./health.js";
+import { hostName } from "./host-name.js";
 
 /**
  * endpoint keeps the port in one line, because half of it looks like another port.
@@ -11,9 +12,11 @@ import { address } from "./health.js";
  * @returns {HTMLElement | string}
  */
 export function endpoint(host, port) {
-  if (!port) return host;
+  const isIPv6 = host.includes(":"); // it has no dots, so it may wrap anywhere
+  if (!port) return isIPv6 || !host ? host : hostName(host);
 
   const text = address(host, port);
   const colon = text.lastIndexOf(":");
-  return h("span", { title: text }, text.slice(0, colon), h("span", { class: "port" }, text.slice(colon)));
+  const start = isIPv6 ? text.slice(0, colon) : hostName(host);
+  return h("span", { title: text }, start, h("span", { class: "port" }, text.slice(colon)));
 }

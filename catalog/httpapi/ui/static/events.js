@@ -1,7 +1,9 @@
 // The events of the timeline as lines of text.
 
+import { startsConflict } from "./conflicts.js";
 import { clock, focusBox, h, redraw } from "./dom.js";
 import { ago, matches, rewordFlaky } from "./health.js";
+import { hostName, withHostNames } from "./host-name.js";
 
 const pageSize = 50;
 
@@ -9,6 +11,17 @@ function subjectOf({ Kind, Name, Node, Service }) {
   if (Kind === "instance") return [Name || `instances${Service ? ` of ${Service}` : ""}`, Node].filter(Boolean).join(" on ");
   if (Kind === "service") return Service ?? "services";
   return [Kind, Name || Service || Node].filter(Boolean).join(" ");
+}
+
+// subjectWithHost is subjectOf for display. A subject that has a node ends with it.
+function subjectWithHost(event) {
+  const text = subjectOf(event);
+  if (!event.Node || !text.endsWith(` ${event.Node}`)) return text;
+  return [text.slice(0, -event.Node.length), hostName(event.Node)];
+}
+
+function isBad(event) {
+  return event.Status === "critical" || event.Action === "no healthy instance" || startsConflict(event);
 }
 
 function actionOf({ Action, Time, From, Until, Count }) {
@@ -40,8 +53,9 @@ export function eventList() {
     more.textContent = `Show older events (${wanted.length - limit})`;
     redraw(lines, wanted.slice(0, limit).map((e) => h("li", { key: `${e.Time} ${e.Index} ${subjectOf(e)} ${e.Action}` },
       h("time", { datetime: e.Time, title: new Date(e.Time).toString() }, clock(e.Time, true)), " ",
-      h("p", null, h("strong", null, subjectOf(e)), " ", h("span", { class: e.Status === "critical" || e.Action === "no healthy instance" ? "bad" : null }, actionOf(e)),
-        e.Detail && ` · ${rewordFlaky(e.Detail)}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));
+      h("p", null, h("strong", null, subjectWithHost(e)), " ", h("span", { class: isBad(e) ? "bad" : null }, actionOf(e)),
+        e.Detail && withHostNames(` · ${rewordFlaky(e.Detail)}`),
+        authorOf(e.By) && h("span", { class: "dim" }, withHostNames(` · ${authorOf(e.By)}`))))));
   }
   return {
     element: h("div", null, lines, none, more),

@@ -1,6 +1,7 @@
 // How the lists of one service name an instance.
 
 import { h, instanceID } from "./dom.js";
+import { hostName } from "./host-name.js";
 
 /**
  * instanceName shows the node, because that is what usually differs between the instances of a service.
@@ -14,10 +15,8 @@ import { h, instanceID } from "./dom.js";
 export function instanceName(tag, properties, { node, id, service }) {
   const ownID = id !== service && [" ", instanceID("span", null, id)];
 
-  // A long name keeps the part that differs: the end of prod-web-01, and the start of web1.example.com.
-  const look = node.includes(".") ? "node" : "node keep-end";
-
+  // In its single line, a long name keeps the part that differs: the end of prod-web-01, and the start of web1.example.com.
   return h(tag, { ...properties, class: "instance-name", title: `${id} on ${node}` },
-    h("span", { class: look }, h("bdi", null, node)),
+    h("span", { class: "node" }, hostName(node)),
     ownID);
 }

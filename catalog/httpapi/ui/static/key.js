@@ -1,8 +1,10 @@
 // One key: reading, writing with compare-and-set, deleting.
 
-import { access, find, follow, write } from "./api.js";
-import { confirm, facts, h, notice } from "./dom.js";
+import { access, find, follow, path, write } from "./api.js";
+import { detailsSection, indexesOf } from "./details.js";
+import { confirm, facts, h, notice, preformatted, redraw } from "./dom.js";
 import { crumbs, parent } from "./kv.js";
+import { lockHolder } from "./lock-holder.js";
 import { may } from "./permission.js";
 import { base64Of, bytesOf, hexOf, textOf } from "./value.js";
 
@@ -27,8 +29,8 @@ class KeyForm {
     this.mode = h("select", { id: "mode", change: () => this.switchMode() }, h("option", { value: "text" }, "Text"), h("option", { value: "base64" }, "Base64"));
     this.shown = "text";
     this.statusLine = h("p", { role: "status", class: "dim" });
-    this.about = h("div");
-    this.hex = h("pre", { class: "hex", hidden: true, "aria-label": "Bytes" });
+    this.about = h("div", { class: "key-facts" });
+    this.hex = preformatted("", { class: "hex", hidden: true, role: "group", "aria-label": "Bytes" });
     this.conflict = h("div", { class: "conflict", role: "alert" });
     this.save = h("button", { type: "submit", class: "primary write" }, isNew ? "Create" : "Save");
     this.drop = h("button", { type: "button", class: "danger write", click: () => this.delete() }, "Delete");
@@ -88,9 +90,21 @@ class KeyForm {
     this.hex.hidden = text !== null;
     this.hex.textContent = text === null ? hexOf(bytes) : "";
     this.drop.hidden = !row;
-    this.about.replaceChildren(row ? facts([["Size", `${bytes.length} bytes${text === null ? ", not text" : ""}`], ["Index", String(row.ModifyIndex)], ["Created at", String(row.CreateIndex)],
-      ["Flags", row.Flags ? String(row.Flags) : ""], ["Locked by", row.Session && h("a", { href: this.app.link("sessions", row.Session) }, row.Session)], ["Times locked", row.LockIndex ? String(row.LockIndex) : ""]])
-      : h("p", { class: "empty" }, "This key does not exist. Saving creates it."));
+    this.describe(row, `${bytes.length} ${bytes.length === 1 ? "byte" : "bytes"}${text === null ? ", not text" : ""}`);
+  }
+
+  // describe shows what is known about the key besides its value. The holder of a lock takes another request.
+  async describe(row, size) {
+    if (!row) return redraw(this.about, h("p", { class: "empty" }, "This key does not exist. Saving creates it."));
+
+    const show = (holder) => redraw(this.about,
+      facts([["Size", size], ["Locked by", holder]]),
+      detailsSection([["Session ID", row.Session], ["Times locked", row.LockIndex || ""], ["Flags", row.Flags || ""], ...indexesOf(row)]));
+    show(row.Session && "…");
+    if (!row.Session) return;
+
+    const sessions = await find(path("/v1/session/info/", row.Session)).catch(() => null);
+    if (this.row === row) show(lockHolder(this.app, row.Session, sessions?.[0]));
   }
 
   // bytes returns the value in the text box. It throws for invalid Base64.
@@ -140,12 +154,12 @@ class KeyForm {
   async showConflict(mine) {
     const now = (await find(this.path))?.[0] ?? null, theirs = bytesOf(now?.Value);
     this.latest = now;
-    const show = (bytes) => h("pre", null, textOf(bytes) ?? hexOf(bytes));
+    const show = (bytes) => preformatted(textOf(bytes) ?? hexOf(bytes));
     const keep = h("button", { type: "button", class: "danger write", click: () => this.store(now?.ModifyIndex ?? 0) }, "Overwrite with mine");
     this.conflict.replaceChildren(h("h2", null, this.isNew ? "This key already exists" : "Someone else has changed this key"), h("p", null, "Nothing was saved. Choose which version to keep."),
       h("div", { class: "versions" },
         h("div", null, h("h3", null, "Yours"), show(mine), keep),
-        h("div", null, h("h3", null, now ? `Stored now, index ${now.ModifyIndex}` : "Deleted"), now ? show(theirs) : h("p", { class: "empty" }, "The key no longer exists."),
+        h("div", null, h("h3", null, now ? "Stored now" : "Deleted"), now ? show(theirs) : h("p", { class: "empty" }, "The key no longer exists."),
           h("button", { type: "button", click: () => { this.conflict.replaceChildren(); this.fill(now); this.status("Loaded the stored version."); } }, "Keep the stored one"))));
     this.status("");
     keep.focus();

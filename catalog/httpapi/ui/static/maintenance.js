@@ -2,6 +2,7 @@
 
 import { access, request, path } from "./api.js";
 import { h, notice, question } from "./dom.js";
+import { hostName } from "./host-name.js";
 
 const plain = /^[\w.:@%+,/-]+$/;
 
@@ -21,7 +22,7 @@ export function maintenance(app, node, id, on) {
   const key = `${node}/${id}/${on}`;
   if (app.here(node)) return h("button", { key, type: "button", class: "write", disabled: !access.writable, click: () => setMaintenance(id, !on) }, on ? "End maintenance" : "Start maintenance");
   if (!app.catalog.hasAgent(node)) return "";
-  return h("details", { key, class: "history" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, `Run this on ${node}:`), h("pre", null, command(id, on)));
+  return h("details", { key, class: "history" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, "Run this on ", hostName(node), ":"), h("pre", null, command(id, on)));
 }
 
 async function setMaintenance(id, on) {

@@ -3,11 +3,14 @@
 import { Answers } from "./answers.js";
 import { access, find, follow, get, noResults, shownOf } from "./api.js";
 import { causesOn } from "./catalog.js";
+import { claimMark, claimReasons } from "./claims.js";
 import { datacenter } from "./datacenter.js";
-import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
+import { detailsSection, indexesOf } from "./details.js";
+import { badge, facts, h, metadata, redraw, table, coalesce, wrapped } from "./dom.js";
 import { endpoint } from "./endpoint.js";
 import { byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
-import { checkList, checkStates } from "./checks.js";
+import { checkIDs, checkList, checkStates } from "./checks.js";
+import { hostName, nodeLink } from "./host-name.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
 import { nodeHealth, troublesOf } from "./node-health.js";
@@ -78,8 +81,8 @@ function instanceCount(node) {
 }
 
 // instanceStatus shows the status of an instance's checks, and says if DNS leaves it out in spite of them.
-function instanceStatus({ status, whyOut }) {
-  return [badge(status), whyOut && h("span", { class: "bad out" }, " not in DNS")];
+function instanceStatus({ status, whyOut, claims }) {
+  return [badge(status), whyOut && h("span", { class: "bad out" }, " not in DNS"), claimMark(claims)];
 }
 
 /**
@@ -91,6 +94,17 @@ function instanceStatus({ status, whyOut }) {
 function instanceCause({ cause, whyOut }) {
   const output = cause && firstLine(cause).slice(0, 200);
   return [output, whyOut].filter(Boolean).join(" · ");
+}
+
+// detailsAndMetadata counts the keys that every agent sets for Consul's clients as details.
+function detailsAndMetadata(row, checks) {
+  const meta = Object.entries(row.Meta ?? {});
+  const isBuiltIn = ([key]) => key.startsWith("consul-");
+
+  return [
+    detailsSection([["Node name", row.Node], ["Node ID", row.ID], ...checkIDs(checks), ...meta.filter(isBuiltIn), ...indexesOf(row)]),
+    metadata("h2", Object.fromEntries(meta.filter((pair) => !isBuiltIn(pair)))),
+  ];
 }
 
 const agentBadge = (state) => badge(state === "not reporting" ? "warning" : state, state);
@@ -108,8 +122,9 @@ function byUrgencyInDNS(a, b) {
 export function nodesPage(app, route) {
   const list = new List({
     label: "Nodes", empty: "No node matches.", key: (n) => n.name,
-    columns: [{ title: "Node" }, { title: "Address", class: "wide" }, { title: "Agent", class: "status agent" }, { title: "Round trip", class: "number wide" }, { title: "Instances", class: "number instances" }],
-    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, agentBadge(n.state), n.self ? "this agent" : milliseconds(n.rtt), instanceCount(n)],
+    columns: [{ title: "Node", class: "node-name" }, { title: "Agent", class: "status wide" }, { title: "Address", class: "wide" }, { title: "Round trip", class: "number wide" }, { title: "Instances", class: "number instances" }],
+    cells: (n) => [h("span", { class: "marked" }, badge(n.status, ""), nodeLink(app, n.name)), agentBadge(n.state),
+      endpoint(n.address, 0), n.self ? "this agent" : milliseconds(n.rtt), instanceCount(n)],
   });
   const tools = toolbar(app, route, { placeholder: "name or address", failing: "Failing only", change: () => show() },
     h("label", null, "Sort by ", h("select", { id: "sort", change: () => show() }, h("option", { value: "status" }, "status"), h("option", { value: "rtt" }, "round trip"))));
@@ -144,14 +159,17 @@ export function nodePage(app, route) {
   const [name] = route.parts;
   const body = h("div");
   const peers = new Peers(app, () => show());
-  const answers = new Answers(app, () => show());
-  const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])));
+  const answers = new Answers(app, () => {
+    show();
+    timeline.refresh();
+  });
+  const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])), answers);
   let drawn = "", known = new Map();
   const load = coalesce(200, () => checkStates(app, name).then((k) => { known = k; app.showError("checks", null); show(); }, (error) => app.showError("checks", error)));
   function show() {
     const node = app.catalog.nodes.get(name.toLowerCase());
     const checks = app.catalog.checksOf(name, ""), member = peers.members.get(name.toLowerCase());
-    const reasons = [...node?.instances.values() ?? []].map((i) => answers.whyOut(i));
+    const reasons = [...node?.instances.values() ?? []].map((i) => [answers.whyOut(i), answers.claimsOf(i)]);
     const fingerprint = JSON.stringify([node?.row, reasons, answers.unobservedOn(name), node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
@@ -160,22 +178,23 @@ export function nodePage(app, route) {
       const cause = worse(causes.get(""), causes.get(i.id));
       const status = cause ? statusOf(cause) : "passing";
       const healthy = status === "passing" || status === "warning";
-      return { ...i, name: i.id, cause, status, whyOut: healthy ? answers.whyOut(i) : undefined };
+      return { ...i, name: i.id, cause, status, whyOut: healthy ? answers.whyOut(i) : undefined, claims: answers.claimsOf(i) };
     }).sort(byUrgencyInDNS);
     redraw(body,
-      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(health.status, health.partlyHeld ? "partly in maintenance" : null),
+      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), hostName(node?.row.Node ?? name)), node && badge(health.status, health.partlyHeld ? "partly in maintenance" : null),
         node && troublesOf(health).map(({ count, state, look }) => h("span", { class: look }, `${count} of ${instances.length} instances are ${state}`))),
       !node && h("p", { class: "empty" }, noResults(`Node ${name} does not exist, or no longer.`)),
       node && [
-        facts([["Address", node.row.Address], ["Agent", agentBadge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
-          ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster], ["ID", node.row.ID],
-          ...Object.entries(node.row.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])]),
+        facts([["Address", endpoint(node.row.Address, 0)], ["Agent", agentBadge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
+          ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster]]),
+        detailsAndMetadata(node.row, checks),
         h("h2", null, "Node checks"), checkList(app, checks, known, answers.unobservedOn(name)),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances${access.hidden ? " that you may see" : ""} (${instances.length})`),
-        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
+        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Why", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
-          wrapped(endpoint(i.address || node.row.Address, i.port)), instanceCause(i) || (answers.isUnobserved(i) && "no agent probes it")])),
+          wrapped(endpoint(i.address || node.row.Address, i.port)),
+          [instanceCause(i) || (answers.isUnobserved(i) && "no agent probes it"), claimReasons(i.claims)]])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }

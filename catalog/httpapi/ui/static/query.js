@@ -1,11 +1,14 @@
 // What DNS answers to a query, and why.
 
 import { get } from "./api.js";
-import { badge, facts, h, redraw, table, coalesce, wrapped } from "./dom.js";
+import { detailsSection } from "./details.js";
+import { badge, facts, h, preformatted, redraw, table, coalesce, wrapped } from "./dom.js";
 import { endpoint } from "./endpoint.js";
 import { duration, rewordFlaky } from "./health.js";
+import { hostName, nodeLink, withHostNames } from "./host-name.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
+const maxRemarks = 3; // of each kind
 
 export function queryPage(app, route) {
   const name = h("input", { id: "filter", value: route.query.get("name") ?? "", placeholder: "web, tag.web.service.consul, node1.node.consul …", autocomplete: "off", autocapitalize: "off", spellcheck: "false" });
@@ -13,7 +16,7 @@ export function queryPage(app, route) {
   type.value = types.includes(route.query.get("type")) ? route.query.get("type") : "A";
   const tcp = h("input", { type: "checkbox", id: "tcp" });
   tcp.checked = route.query.has("tcp");
-  const body = h("div", { "aria-live": "polite" });
+  const body = h("div", { class: "explanation", "aria-live": "polite" });
   let about = null; // the services and nodes that the last answer depends on
   let latest = 0;
   const typed = () => new URLSearchParams({ name: name.value.trim(), type: type.value, ...(tcp.checked && { tcp: "" }) });
@@ -56,12 +59,14 @@ function explanation(app, e) {
   const sections = [["Answer", e.Answer], ["Authority", e.Authority], ["Additional", e.Additional]].filter(([, records]) => records.length);
   const forwarded = e.Forwarding && e.Names.length === 0;
   return [
-    h("p", { class: "line" }, forwarded ? badge("passing", "forwarded") : badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, `${e.Name} ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
+    h("p", { class: "line" }, forwarded ? badge("passing", "forwarded") : badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, hostName(e.Name), ` ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
     !forwarded && e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
-    sections.map(([title, records]) => [h("h3", null, title), h("pre", { class: "records" }, records.join("\n"))]),
+    sections.map(([title, records]) => [h("h2", null, title), preformatted(withHostNames(records.join("\n")), { class: "records" })]),
     e.Names.map((n) => lookupDetails(app, n)),
     e.Recursors.length > 0 && h("p", null, `${e.Forwarding?.Name ?? "The rest"} is forwarded to ${e.Recursors.join(", ")}.`),
-    h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by ${e.Agent.Node} from its catalog at index ${e.Agent.Index}, last current ${duration(e.Agent.Age)} ago.`),
+    h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by `,
+      hostName(e.Agent.Node), `, whose catalog was last current ${duration(e.Agent.Age)} ago.`),
+    detailsSection([["Catalog index", e.Agent.Index]]),
   ];
 }
 
@@ -69,17 +74,27 @@ function tagCheckLine({ Tag, Check }) {
   return h("p", { class: "against" }, badge(Check.Status), ` check of the tag ${Tag}`, Check.Output && h("span", { class: "dim" }, ` ${rewordFlaky(Check.Output)}`));
 }
 
+// tagWarnings shows the first few of the agent's remarks on the exclusive tags of a name.
+function tagWarnings({ Conflicts = [], KeptOut = [], Unprotected = [] }) {
+  const remarks = [...Conflicts.slice(0, maxRemarks), ...KeptOut.slice(0, maxRemarks), ...Unprotected.slice(0, maxRemarks)];
+  const more = Conflicts.length + KeptOut.length + Unprotected.length - remarks.length;
+  if (more > 0) remarks.push(`${more} more are not shown.`);
+
+  const lines = remarks.map((text) => h("p", null, withHostNames(text)));
+  return lines.length > 0 && h("div", { class: "hotspot claims", key: "warnings" }, lines);
+}
+
 function lookupDetails(app, n) {
   const rows = n.Considered.map((i) => [
     i.In ? badge("passing", "in") : badge("critical", "out"),
-    i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : h("a", { href: app.link("nodes", i.Node) }, i.Node),
-    [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
+    i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : nodeLink(app, i.Node),
+    [withHostNames([i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; ")),
       i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${rewordFlaky(c.Output)}`))),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
-    wrapped(i.Node), wrapped(endpoint(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
+    wrapped(hostName(i.Node)), wrapped(endpoint(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
   ]);
   return h("div", { class: "looked" },
-    h("h3", null, n.Name), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],
+    h("h2", null, hostName(n.Name)), tagWarnings(n), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],
       ["Order", n.Near && `nearest to ${n.Near} first`], ["Limit", n.Of ? `${n.Kept} of ${n.Of} records` : ""],
       ["Outdated", (n.Outdated ?? []).join("; ")],
       ["Local", n.LocalOf ? `${n.LocalKept} of ${n.LocalOf} in ${n.LocalWithin}` : ""], ["Brake", n.Brake ? `active: ${n.Brake.Failed} of ${n.Brake.Of} failed at once` : ""]]),

@@ -2,17 +2,21 @@
 
 import { Answers } from "./answers.js";
 import { get, path, noResults, shownOf } from "./api.js";
-import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
+import { claimMark, claimReasons, claimSummary } from "./claims.js";
+import { badge, facts, h, metadata, redraw, tags, coalesce } from "./dom.js";
 import { address, byUrgency, matches, statusOf, validInDNS } from "./health.js";
 import { datacenter } from "./datacenter.js";
+import { detailsSection, indexesOf } from "./details.js";
 import { dnsNameLine } from "./dns-name.js";
 import { endpoint } from "./endpoint.js";
 import { maintenance } from "./maintenance.js";
-import { checkList, checkStates, tagCheckList } from "./checks.js";
+import { checkIDs, checkList, checkStates, tagCheckList } from "./checks.js";
+import { nodeLink, withHostNames } from "./host-name.js";
+import { settingsOf } from "./instance-facts.js";
 import { instanceName } from "./instance-name.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
-import { sourceOf, sourceText } from "./sources.js";
+import { sourceOf } from "./sources.js";
 import { sharedTagsLast } from "./tag-order.js";
 import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
@@ -25,7 +29,8 @@ const refreshMs = 2000;
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
-  let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map();
+  let chosen = null, shown = "", drawn = "", rows = [], known = new Map();
+  let details = null; // of the selected instance: its whole row in the catalog, and its source
   let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
   let sortTags = sharedTagsLast([]);
   const dnsName = h("div");
@@ -34,30 +39,30 @@ export function servicePage(app, route) {
     columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Address", class: "wide address" }, { title: "Tags", class: "wide instance-tags" }],
     cells: (i) => [
       instanceName("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i),
-      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`),
-        !i.note && answers.isUnobserved(i) && h("span", { class: "dim" }, " unprobed")],
+      statusCell(i, answers.isUnobserved(i)),
       endpoint(i.at, i.port),
       i.tags.length > 0 ? h("span", { title: i.tags.join(", ") }, tags(sortTags(i.tags))) : "",
     ],
   });
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
   const present = () => [...app.catalog.nodes.values()].flatMap((n) => app.catalog.registered(n)).filter((i) => i.service.toLowerCase() === name.toLowerCase());
-  const timeline = new Timeline(app, route, { service: name }, present, show), hotspot = h("div");
   const answers = new Answers(app, () => {
     show();
     timeline.refresh();
   });
+  const timeline = new Timeline(app, route, { service: name }, present, answers, show), hotspot = h("div");
 
   function show() {
     const service = answers.of(app.catalog.services().get(name.toLowerCase()));
-    rows = (service?.instances ?? []).map((i) => ({ ...i, name: `${i.node} ${i.id}` })).sort(byUrgency);
+    rows = (service?.instances ?? []).map((i) => ({ ...i, name: `${i.node} ${i.id}`, claims: answers.claimsOf(i) }));
+    rows.sort((a, b) => claimRank(b) - claimRank(a) || byUrgency(a, b));
     sortTags = sharedTagsLast(rows);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
-    const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing" || i.note) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
+    const wanted = rows.filter((i) => (!tools.failing || needsAttention(i)) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
     tools.setCount(shownOf(wanted.length, rows.length, "instances"));
     list.set(wanted);
-    redraw(hotspot, hotspotLine(app, rows));
+    redraw(hotspot, claimSummary(answers.claimsIn(name)), hotspotLine(app, rows));
     timeline.filter(tools.words, tools.failing);
     showChosen();
   }
@@ -80,12 +85,20 @@ export function servicePage(app, route) {
     drawn = fingerprint;
     redraw(pane,
       h("h2", null, badge(chosen.status), " ", chosen.id),
-      facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", endpoint(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
-        ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
+      facts([
+        ["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""],
+        ["Claim", chosen.claims.length ? claimReasons(chosen.claims) : ""],
+        ["Address", endpoint(chosen.at, chosen.port)],
+        ["Node", nodeLink(app, chosen.node)],
+        ["Tags", chosen.tags.length ? tags(chosen.tags) : ""],
+        ...(details ? settingsOf(details.row, details.source) : []),
+      ]),
+      metadata("h3", details?.row.Meta),
       h("h3", null, "Checks"),
       checkList(app, checks, known, unobserved),
       ofTags && [h("h3", null, "Checks of tag rules"), tagCheckList(ofTags)],
-      maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)));
+      maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)),
+      detailsSection([["Instance ID", chosen.id], ...checkIDs(checks), ...indexesOf(details?.row ?? {})]));
   }
 
   // load fetches the selected instance's details, which the list lacks.
@@ -98,9 +111,7 @@ export function servicePage(app, route) {
       if (!rest || chosen?.id !== which || chosen?.node !== where) return;
       known = own;
       app.showError("instance", null);
-      details = [["Source", sourceText(rest.Meta?.["external-source"] ?? source)], ["DNS weight", weightText(rest.Weights)],
-        ["Guard", rest.Guard ? JSON.stringify(rest.Guard) : ""],
-        ...Object.entries(rest.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])];
+      details = { row: rest, source };
       showChosen();
     } catch (error) { app.showError("instance", error); }
   });
@@ -148,7 +159,23 @@ export function servicePage(app, route) {
   };
 }
 
-function weightText({ Passing, Warning }) { return Passing === Warning ? String(Passing) : `${Passing}, or ${Warning} while a check warns`; }
+function needsAttention({ status, note, claims }) { return status !== "passing" || Boolean(note) || claims.length > 0; }
+
+// claimRank puts the instances that compete for a tag at the top of the list, with the holder first.
+function claimRank({ claims }) {
+  if (claims.length === 0) return 0;
+  return claims.some((claim) => claim.Standing === "holder") ? 2 : 1;
+}
+
+// statusCell has room for two lines. A claim takes the second one.
+function statusCell({ status, note, claims }, isUnobserved) {
+  const health = [
+    badge(status),
+    note && h("span", { class: "dim", title: note.why }, ` ${note.short}`),
+    !note && isUnobserved && h("span", { class: "dim" }, " unprobed"),
+  ];
+  return claims.length > 0 ? [h("span", { class: "one-line" }, health), claimMark(claims)] : health;
+}
 
 // question returns the parameters that explain a service. The agent reads a single label as a service in its own datacenter.
 function question(app, name) {
@@ -161,7 +188,7 @@ function troubleCount({ counts, instances, inDNS, remark }) {
     counts.critical > 0 && h("strong", { class: "bad" }, `${counts.critical} of ${instances.length} critical`),
     counts.maintenance > 0 && h("span", { class: "dim" }, `${counts.maintenance} of ${instances.length} in maintenance`),
     inDNS !== undefined && h("span", { class: "dim" }, `${inDNS} of ${instances.length} in DNS`),
-    remark && h("strong", { class: "bad" }, remark),
+    remark && h("strong", { class: "bad" }, withHostNames(remark)),
   ];
 }
 

@@ -19,9 +19,17 @@ export function sourceText(source) {
   return texts[source] ?? source ?? "";
 }
 
+// sourceTable has a column for failures only if a source has one.
 export function sourceTable(sources) {
-  return table("Sources", ["Source", "State", ["In this state", "wide"], ["Services", "wide"], ["Last failure", "wide"]], sources.map((s) => [
+  const hasFailure = sources.some((s) => s.Error);
+  const titles = ["Source", "State", ["In this state", "wide"], ["Services", "wide"]];
+  if (hasFailure) titles.push(["Last failure", "wide"]);
+
+  return table("Sources", titles, sources.map((s) => [
     texts[s.Kind] ?? (s.Name && s.Name !== s.Kind ? `${s.Kind} (${s.Name})` : s.Kind),
     badge(s.Current ? "passing" : "critical", s.Current ? "current" : "not current"),
-    time(s.Since, "for"), String(s.Services), s.Error]));
+    time(s.Since, "for"),
+    String(s.Services),
+    ...(hasFailure ? [s.Error] : []),
+  ]));
 }

@@ -1,15 +1,18 @@
 // Turns the events of the timeline into spans of health. It does not depend on the DOM.
 //
 // A span is {from, to, status, why}, with times in ms. Its status is a health status, "absent" (not registered) or
-// "unknown". A whole service can also be "impaired".
+// "unknown". It is "conflict" while a healthy instance claims an exclusive tag without having it. A whole service can
+// also be "impaired".
 
+import { conflictsOf } from "./conflicts.js";
 import { healthOf, healthyOf, rewordFlaky } from "./health.js";
 
 // subjectKey identifies an instance, or a node if id is empty.
 export function subjectKey(node, id) { return JSON.stringify([node.toLowerCase(), id]); }
 
 // rowsOf returns {node, id, service, status, spans} for each instance or node that is registered now or has events.
-// present lists those that are registered, as {node, id, service, status}. The spans cover from..to without holes.
+// present lists those that are registered, as {node, id, service, status, contested}; see conflictsOf for the last.
+// The spans cover from..to without holes.
 export function rowsOf(history, present, from, to) {
   const rows = new Map(present.map((p) => [subjectKey(p.node, p.id), { ...p, events: [] }]));
   const shared = []; // gaps that may concern several rows
@@ -25,8 +28,16 @@ export function rowsOf(history, present, from, to) {
   return [...rows.values()].map(({ events, ...row }) => {
     const all = [...events, ...shared.filter((gap) => concerns(gap, row))].sort((a, b) => a.order - b.order);
     const unknown = [[-Infinity, begins], [ends, Infinity], ...all.filter((e) => e.Action === "gap").map((gap) => [startOf(gap), gap.at])];
-    return { ...row, spans: unknown.reduce((spans, [a, b]) => paint(spans, a, b, "unknown"), spansOf(all, row.status, from, to)) };
+    const known = conflictsOf(all, row.contested).reduce(paintConflict, spansOf(all, row.status, from, to));
+    return { ...row, spans: unknown.reduce((spans, [a, b]) => paint(spans, a, b, "unknown"), known) };
   });
+}
+
+// paintConflict covers only healthy spans, because an instance that fails or is in maintenance is nobody's rival.
+function paintConflict(spans, { from, to, tag }) {
+  const why = `claims the tag "${tag}" without having it`;
+  const isHealthy = ({ status }) => status === "passing" || status === "warning";
+  return spans.flatMap((span) => (isHealthy(span) ? paint([span], from, to, "conflict", why) : span));
 }
 
 function startOf(gap) { return gap.From ? Date.parse(gap.From) : -Infinity; }
@@ -81,7 +92,7 @@ export function serviceSpans(history, rows, from, to) {
     .flatMap((s) => [{ at: s.from, status: s.status, by: 1 }, { at: s.to, status: s.status, by: -1 }])
     .sort((a, b) => a.at - b.at);
 
-  const counts = { passing: 0, warning: 0, critical: 0, maintenance: 0, absent: 0, unknown: 0, outage: 0 };
+  const counts = { passing: 0, warning: 0, critical: 0, conflict: 0, maintenance: 0, absent: 0, unknown: 0, outage: 0 };
   const spans = [];
   const extend = (until) => {
     const last = spans.at(-1);
@@ -104,6 +115,8 @@ export function serviceSpans(history, rows, from, to) {
 // serviceStatus rates one moment by the number of rows in each status. counts.outage is above 0 if the servers have
 // recorded that no instance was healthy. They also record that while all instances are in maintenance.
 function serviceStatus(counts) {
+  if (counts.conflict > 0) return "conflict";
+
   const inMaintenance = counts.maintenance > 0 && healthyOf(counts) + counts.critical + counts.unknown === 0;
   if (inMaintenance) return "maintenance";
   if (counts.outage > 0) return "critical";
@@ -115,7 +128,7 @@ function serviceStatus(counts) {
 
 // totals returns the time in ms that the spans spend in each status.
 export function totals(spans) {
-  const sums = { critical: 0, impaired: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
+  const sums = { critical: 0, conflict: 0, impaired: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
   for (const s of spans) sums[s.status] += s.to - s.from;
   return sums;
 }

@@ -12,10 +12,11 @@ const ranges = { "5min": 5, "1h": 60, "12h": 720, "24h": 1440, "7d": 10080 }; //
 const defaultRange = "1h";
 const afterChangeMs = 3000, refreshMs = 30000;
 const maxLagMs = 5000; // a timeline that ends this close to the present counts as complete
-const names = { passing: "passing", warning: "warning", impaired: "impaired", critical: "critical", maintenance: "maintenance", absent: "not registered", unknown: "unknown" };
+const names = { passing: "passing", warning: "warning", impaired: "impaired", critical: "critical", conflict: "tag conflict",
+  maintenance: "maintenance", absent: "not registered", unknown: "unknown" };
 
 // Timeline shows the past of scope, which is {service} or {node}. present returns what is registered now, as
-// {node, id, service, status}. rangeChanged is called when the range in the URL has changed.
+// {node, id, service, status}. answers is the page's Answers. rangeChanged is called when the range in the URL has changed.
 export class Timeline {
   #stop = new AbortController();
   #past = null; // {history, rows, from, to}
@@ -28,8 +29,8 @@ export class Timeline {
   #timer = setInterval(this.#later, refreshMs);
   #loading = false;
 
-  constructor(app, route, scope, present, rangeChanged) {
-    Object.assign(this, { app, scope, present, range: Object.hasOwn(ranges, route.query.get("range")) ? route.query.get("range") : defaultRange });
+  constructor(app, route, scope, present, answers, rangeChanged) {
+    Object.assign(this, { app, scope, present, answers, range: Object.hasOwn(ranges, route.query.get("range")) ? route.query.get("range") : defaultRange });
     this.list = new List({ label: "Health over time", empty: "No instance matches.", key: (r) => subjectKey(r.node, r.id),
       columns: [{ title: "Instance", class: "subject" }, { title: this.#axis, class: "over-time" }], cells: (r) => [this.#subject(r), strip(r, this.#past)] });
     const buttons = Object.keys(ranges).map((range) => h("button", { type: "button", "aria-pressed": String(range === this.range), click: (event) => {
@@ -79,6 +80,11 @@ export class Timeline {
       const response = await request(`/v1/history?${new URLSearchParams({ ...this.scope, since: `${minutes}m`, limit })}`, { signal });
       const history = await response.json();
       history.Events ??= [];
+
+      await this.answers.loaded; // a conflict that is older than the range has no event
+      if (signal.aborted) return;
+      for (const instance of present) instance.contested = this.answers.contestedBy(instance);
+
       // Events have the cluster's time, and the browser's clock may differ from it.
       const now = Date.parse(response.headers.get("Date")) || Date.now(), ends = Date.parse(history.Ends);
       const to = now - ends > maxLagMs ? now : ends, from = to - minutes * 60e3;
@@ -101,7 +107,8 @@ export class Timeline {
     if (service && rows.length > 1) rows.push({ node: "", id: "", service, spans: serviceSpans(history, rows, from, to) });
     for (const r of rows) r.totals = totals(r.spans);
     const longer = (a, b, status) => b.totals[status] - a.totals[status];
-    return rows.sort((a, b) => !b.id - !a.id || longer(a, b, "critical") || longer(a, b, "maintenance") || longer(a, b, "warning")
+    return rows.sort((a, b) => !b.id - !a.id || longer(a, b, "critical") || longer(a, b, "conflict")
+      || longer(a, b, "maintenance") || longer(a, b, "warning")
       || (b.status === "absent") - (a.status === "absent") || compare(a.node, b.node) || compare(a.id, b.id));
   }
 
@@ -137,7 +144,7 @@ const spent = (row, status) => `${names[status]} ${ago(0, Math.max(1000, row.tot
 
 // troubleOf says for how long a row was not healthy.
 function troubleOf(row) {
-  return ["critical", "impaired", "maintenance", "warning"].filter((status) => row.totals[status] > 0).map((status) => spent(row, status));
+  return ["critical", "conflict", "impaired", "maintenance", "warning"].filter((status) => row.totals[status] > 0).map((status) => spent(row, status));
 }
 
 // strip draws the spans of a row. The style sheet gives each status its own shape, and a bad span a minimum width.

@@ -3,6 +3,7 @@
 import { checkStates } from "./checks.js";
 import { h, time, coalesce } from "./dom.js";
 import { gist, hotspots, rewordFlaky, shortCause, statusOf } from "./health.js";
+import { nodeLink } from "./host-name.js";
 
 // Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
 // own checks.
@@ -53,5 +54,5 @@ export function worstCheck(check, since) {
 export function hotspotLine(app, instances) {
   const [nodes, critical] = hotspots(instances);
   return nodes.length > 0 && h("p", { class: "hotspot" }, `Of ${critical} critical instances, `,
-    nodes.map(([node, count], i) => [i > 0 && ", ", `${count}${i ? "" : " are"} on `, h("a", { key: node, href: app.link("nodes", node) }, node)]), ".");
+    nodes.map(([node, count], i) => [i > 0 && ", ", `${count}${i ? "" : " are"} on `, nodeLink(app, node)]), ".");
 }
