@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Agent, eventually } from "./agent.mjs";
+import { assertAccessible } from "./axe.mjs";
 import { visit } from "./pages.mjs";
 
 const addresses = ["127.61.7.11", "127.61.7.12", "127.61.7.13"];
@@ -48,6 +49,7 @@ export const steps = {
         assert.equal(await view.locator(".card .badge.passing").count(), 0);
       });
       await shot("outage");
+      await assertAccessible(view, "the page Cluster without a leader");
       await visit(view, agent.base, "#/services", "stale");
       await shows(view.locator("tr[data-key=consul]"), /1 of 3\s+s[23]: Gossip lists this node as failed/);
       await shows(view.locator("tr[data-key=web] .number"), /^1 of 4$/);

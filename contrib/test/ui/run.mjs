@@ -3,9 +3,11 @@
 
 import { mkdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
+import * as accessibility from "./accessibility.mjs";
 import * as acl from "./acl.mjs";
 import { Agent, registerMany } from "./agent.mjs";
 import { open, page } from "./browser.mjs";
+import { steps as claims } from "./claims.mjs";
 import { steps as colours } from "./colours.mjs";
 import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
@@ -15,6 +17,7 @@ import { steps as instances } from "./instances.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
 import { steps as manual } from "./manual.mjs";
+import * as meaning from "./meaning.mjs";
 import { steps as nodes } from "./nodes.mjs";
 import { steps as operate } from "./operate.mjs";
 import * as outage from "./outage.mjs";
@@ -70,6 +73,7 @@ try {
   await run(browser, layout, { agent });
   await run(browser, manualSteps, { agent }, expected);
   await run(browser, manual, { agent }, expected);
+  await run(browser, accessibility.steps, { agent }, expected);
   await run(browser, pages, { agent, session });
   await run(browser, operate, { agent });
   await run(browser, timeline, { agent }, expected);
@@ -86,6 +90,10 @@ try {
   const healthy = await Agent.start("127.61.7.23", { node_name: "app1", dns_config: { only_passing: true } });
   agents.push(healthy);
   await run(browser, nodes, { agent: healthy });
+  const database = await Agent.start("127.61.7.31", { node_name: "db1" });
+  agents.push(database);
+  await run(browser, claims, { agent: database });
+  await run(browser, meaning.steps, { agent: database });
   const cluster = await outage.start();
   agents.push(...cluster);
   await run(browser, outage.steps, { cluster }, expected);
@@ -98,6 +106,8 @@ try {
   await run(browser, signIn.steps, { agent: secured }, expected);
   await run(browser, header, { agent: secured }, expected);
   await run(browser, hostPolicies, { agent: secured }, expected);
+  await run(browser, accessibility.securedSteps, { agent: secured }, expected);
+  await run(browser, meaning.securedSteps, { agent: secured }, expected);
   const large = await Agent.start("127.61.7.2");
   agents.push(large);
   await registerMany(large, 1000, 10000);

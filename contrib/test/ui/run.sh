@@ -10,4 +10,4 @@ export CHROMIUM
 
 [ -n "$isolated" ] || PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --loglevel error --no-audit --no-fund
 isolate --net || true # Chromium aborts its requests when an interface of the host changes
-supervise timeout 900 node run.mjs
+supervise timeout 1500 node run.mjs

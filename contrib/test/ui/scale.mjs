@@ -77,6 +77,27 @@ export const steps = {
     await view.keyboard.press("j");
     await eventually(async () => assert.ok(await view.evaluate(() => document.activeElement.closest("tr"))));
   },
+
+  async "2,000 rivals among them cost no request per row"({ view, agent, measurements }) {
+    const Claims = Array.from({ length: 2001 }, (_, i) => ({
+      Service: "big", Tag: "primary", Node: `node-${String(Math.floor(i / 10)).padStart(4, "0")}`, ID: `big-${i}`, Standing: i ? "rival" : "holder",
+    }));
+    await view.route("**/v1/dns/exceptions", (route) => route.fulfill({ json: { Instances: [], Tags: [], Claims } }));
+
+    const paths = new Set();
+    view.on("request", (request) => request.url().includes("/v1/") && paths.add(request.url()));
+
+    await timed(measurements, "2,000 rivals among 10,000 instances: shown after, ms", async () => {
+      await visit(view, agent.base, "#/services/big");
+      await view.locator(".claim.holder").waitFor();
+      await view.locator(".rows .strip .conflict").first().waitFor();
+    });
+    await view.getByText("The list below marks all 2001 claims.").waitFor();
+
+    const { frames: [median] } = await view.evaluate(frames);
+    measurements["scrolling 2,000 rivals: median frame, ms"] = median;
+    assert.ok(paths.size < 20, `${paths.size} different requests`);
+  },
 };
 
 export function checkTimings(measurements) {
