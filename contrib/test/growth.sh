@@ -65,8 +65,9 @@ refused 'the row is a copy' admin ams acl token delete -id "$accessor"
 has_no -rlF -e "$shop" -e "$root" "$tmp/ams" || fail 'ams has stored a secret of fra'
 await_match 30 'doctor' '*are copied from fra*' admin ams doctor
 
-ask() { echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; }
-start_queries ask
+# ask DATACENTER: looks up the service on its first server, which has the datacenter's name.
+ask() { echo "answer: $(query web "on-$1.service.$1")" && sleep 0.05; }
+start_queries ask ams
 
 step 'short-lived hosts go'
 for host in dies leaves; do is "${ip[$host]}" query fra "on-$host.service"; done
@@ -107,6 +108,10 @@ change_key ams "$new_key" "$(key_of fra)"
 is "$new_key" json '[.[].Keys | keys[]] | unique[]' admin lon keyring -list
 
 step 'the shared CA is replaced while ams is off'
+# Pruning the only server of ams also removes its names after some seconds, so the queries go to lon until ams is back.
+finish_queries "answer: ${ip[ams]}"
+start_queries ask lon
+
 shared=$(ca fra .Fingerprint)
 stop "${pid[ams]}"
 admin fra force-leave -wan -prune ams.ams >/dev/null # as gossip forgets it after days
@@ -125,6 +130,8 @@ follows ams fra
 follows web ams
 follows lon ams
 is 'ams:current lon:current' links fra
+finish_queries "answer: ${ip[lon]}"
+start_queries ask ams
 
 step 'revocations reach the other datacenters'
 enroll ams2 "$(jq -r .ServerInvitation "$tmp/ams.json")" >/dev/null

@@ -65,6 +65,7 @@ is_refused() { prints_match "*$1*" "${@:2}" && [ "$got_status" != 0 ]; }
 
 # start_queries COMMAND...: repeats a command that prints a line for each answer.
 start_queries() {
+  rm -f "$tmp/done"
   while [ ! -e "$tmp/done" ]; do "$@"; done >"$tmp/answers" &
   queries_pid=$!
 }
