@@ -78,6 +78,13 @@ export const steps = {
     await eventually(async () => assert.ok(await view.evaluate(() => document.activeElement.closest("tr"))));
   },
 
+  async "a large DNS answer stays plain text"({ view, agent }) {
+    await visit(view, agent.base, "#/query?name=big&type=SRV&tcp=1");
+    const answer = view.locator(".records").first();
+    assert.ok((await answer.textContent()).split("\n").length > 500);
+    assert.equal(await answer.locator("*").count(), 0);
+  },
+
   async "2,000 rivals among them cost no request per row"({ view, agent, measurements }) {
     const Claims = Array.from({ length: 2001 }, (_, i) => ({
       Service: "big", Tag: "primary", Node: `node-${String(Math.floor(i / 10)).padStart(4, "0")}`, ID: `big-${i}`, Standing: i ? "rival" : "holder",

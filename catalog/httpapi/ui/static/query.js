@@ -8,6 +8,7 @@ import { duration, rewordFlaky } from "./health.js";
 import { hostName, nodeLink, withHostNames } from "./host-name.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
+const maxWrappedRecords = 50;
 const maxRemarks = 3; // of each kind
 
 export function queryPage(app, route) {
@@ -61,13 +62,19 @@ function explanation(app, e) {
   return [
     h("p", { class: "line" }, forwarded ? badge("passing", "forwarded") : badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, hostName(e.Name), ` ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
     !forwarded && e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
-    sections.map(([title, records]) => [h("h2", null, title), preformatted(withHostNames(records.join("\n")), { class: "records" })]),
+    sections.map(([title, records]) => [h("h2", null, title), recordList(records)]),
     e.Names.map((n) => lookupDetails(app, n)),
     e.Recursors.length > 0 && h("p", null, `${e.Forwarding?.Name ?? "The rest"} is forwarded to ${e.Recursors.join(", ")}.`),
     h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by `,
       hostName(e.Agent.Node), `, whose catalog was last current ${duration(e.Agent.Age)} ago.`),
     detailsSection([["Catalog index", e.Agent.Index]]),
   ];
+}
+
+// recordList wraps names at their dots only in a short list, because that takes an element for each label.
+function recordList(records) {
+  const text = records.join("\n");
+  return preformatted(records.length <= maxWrappedRecords ? withHostNames(text) : text, { class: "records" });
 }
 
 function tagCheckLine({ Tag, Check }) {
