@@ -115,7 +115,8 @@ export function serviceSpans(history, rows, from, to) {
 // serviceStatus rates one moment by the number of rows in each status. counts.outage is above 0 if the servers have
 // recorded that no instance was healthy. They also record that while all instances are in maintenance.
 function serviceStatus(counts) {
-  if (counts.conflict > 0) return "conflict";
+  // A conflict outranks "impaired", because the heading calls such a service critical.
+  if (counts.conflict > 0) return counts.outage > 0 ? "critical" : "conflict";
 
   const inMaintenance = counts.maintenance > 0 && healthyOf(counts) + counts.critical + counts.unknown === 0;
   if (inMaintenance) return "maintenance";
