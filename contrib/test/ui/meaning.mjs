@@ -165,7 +165,7 @@ export const securedSteps = {
     await view.goto(`${agent.base}/ui/`);
     await signIn(view, SecretID);
     await visit(view, agent.base, "#/kv/jobs/secret");
-    await view.locator("dd", { hasText: `session ${session.slice(0, 8)} (its host is not visible to you)` }).waitFor();
+    await view.locator("dd", { hasText: `session ${session.slice(0, 8)} (host unknown)` }).waitFor();
     await inspect(context, "locked-key-acl");
   },
 };

@@ -20,11 +20,11 @@ export function sessionName({ ID, Name }) {
  *
  * @param {object} app
  * @param {string} id of the session
- * @param {Session} [session] missing if it has just ended, or the token may not read it
+ * @param {Session} [session] missing if it has just ended, the token may not read it, or the request has failed
  * @returns {(string | HTMLElement)[]}
  */
 export function lockHolder(app, id, session) {
-  if (!session) return [`session ${id.slice(0, 8)}`, h("span", { class: "dim" }, " (its host is not visible to you)")];
+  if (!session) return [`session ${id.slice(0, 8)}`, h("span", { class: "dim" }, " (host unknown)")];
 
   const purpose = h("a", { href: app.link("sessions", id) }, sessionName(session));
   return [nodeLink(app, session.Node), session.Name ? ", for " : ", in ", purpose];
