@@ -9,7 +9,6 @@ way_back() {
   prepare_and_upgrade
   change_after_upgrade
 
-  rm -f "$tmp/done"
   start_queries ask_for_web
   save_what_is_newer
   found_old_cluster_again

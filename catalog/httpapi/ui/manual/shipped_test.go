@@ -132,7 +132,7 @@ func TestDiagramsAreServed(t *testing.T) {
 }
 
 func TestTheSidebarListsOnlyWholePages(t *testing.T) {
-	b, err := readBook(docs.Files)
+	b, err := shippedBook()
 	if err != nil {
 		t.Fatal(err)
 	}
