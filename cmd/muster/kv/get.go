@@ -78,6 +78,10 @@ func (s *commandSet) printKeys(c *cli.Context, prefix string) error {
 	if err != nil {
 		return err
 	}
+	if len(pairs) == 0 {
+		s.warnOfHiddenKeys(agent)
+	}
+
 	return s.showValues(c, pairs, func(w io.Writer) {
 		for i := range pairs {
 			switch p := &pairs[i]; {
@@ -102,6 +106,10 @@ func (s *commandSet) printKeyNames(c *cli.Context, prefix, separator string) err
 	if err != nil {
 		return err
 	}
+	if len(names) == 0 {
+		s.warnOfHiddenKeys(agent)
+	}
+
 	return s.Show(c, names, func(w io.Writer) {
 		for _, name := range names {
 			fmt.Fprintln(w, console.Cell(name))

@@ -219,6 +219,8 @@ func (s *commandSet) export(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	s.warnOfHiddenKeys(agent)
+
 	out := make([]exportedKey, len(pairs))
 	for i, p := range pairs {
 		out[i] = exportedKey{Key: p.Key, Flags: p.Flags, Value: p.Value}
