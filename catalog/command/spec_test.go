@@ -51,12 +51,13 @@ func TestKindsAndLevels(t *testing.T) {
 			"SetZone": 70, "RaiseSerial": 71, "SetTSIGKey": 75, "DeleteTSIGKey": 76, "ChangeRecords": 77,
 			"DropRecords": 78, "SetZoneKeys": 80,
 		},
-		4: {"ChangeEnrolment": 90},
-		5: {"SetHold": 35, "LiftHold": 36, "ChangeLogins": 67, "CopyACL": 68},
-		6: {"GrantTag": 33},
-		7: {}, // it adds only rules and fields
-		8: {}, // it adds only rules and fields
-		9: {}, // it adds only rules and fields
+		4:  {"ChangeEnrolment": 90},
+		5:  {"SetHold": 35, "LiftHold": 36, "ChangeLogins": 67, "CopyACL": 68},
+		6:  {"GrantTag": 33},
+		7:  {}, // it adds only rules and fields
+		8:  {}, // it adds only rules and fields
+		9:  {}, // it adds only rules and fields
+		10: {"ForcePrimary": 34},
 	}
 	for _, c := range All() {
 		name, level := reflect.TypeOf(c).Elem().Name(), c.Spec().Feature.level

@@ -16,7 +16,7 @@ import (
 )
 
 // releasedLevel is the level of the last release.
-const releasedLevel = 9
+const releasedLevel = 10
 
 // followAsRelease applies a source's new changes as the release of a level decodes them.
 func followAsRelease(t *testing.T, follower, source *State, level int) {

@@ -119,6 +119,17 @@ func atLevel9(t *testing.T) *State {
 	return s
 }
 
+// atLevel10 has a failover with single_primary, and then a former primary that an operator has forced back.
+func atLevel10(t *testing.T) *State {
+	t.Helper()
+	agents := singlePrimaries(t, 10, "")
+	agents.playAll(t, failedOver+"b crashes; the grace ends")
+
+	apply(t, agents.state, forceOn(agents.state, "a"))
+	agents.playAll(t, "b starts")
+	return agents.state
+}
+
 // recordsOf lists the records of a state's snapshot.
 func recordsOf(t *testing.T, s *State) string {
 	t.Helper()
@@ -167,6 +178,7 @@ func TestSnapshotsAndDigestsKeepTheirBytes(t *testing.T) {
 		{"testdata/level5_edited_sums.txt", editedAtLevel5(t), sumsOf},
 		{"testdata/level8_sums.txt", atLevel8(t), sumsOf},
 		{"testdata/level9_sums.txt", atLevel9(t), sumsOf},
+		{"testdata/level10_sums.txt", atLevel10(t), sumsOf},
 	} {
 		want, err := os.ReadFile(tc.file)
 		if err != nil {

@@ -23,7 +23,7 @@ setup ''
 . contrib/test/upgrade/kept_level.sh
 . contrib/test/upgrade/way_back.sh
 
-lower_release=b3ee3640
+lower_release=56a92382
 from=("$last_release" ${UPGRADE_FULL:+"$lower_release"})
 for release in "${from[@]}"; do
   step "build $release"
