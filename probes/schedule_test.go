@@ -135,7 +135,8 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 
 func TestProbesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, s := &recorder{}, &spy{takes: 10 * time.Millisecond}
+		// The first probes start about 10 ms apart. At this length, ten of them would run at once without the bound.
+		o, s := &recorder{}, &spy{takes: 100 * time.Millisecond}
 		r := newRunner(t, o, nil, func(cfg *Config) { cfg.MaxConcurrent = 7 })
 		r.stubProbe(s.probe)
 		var defs []catalog.CheckDefinition

@@ -100,10 +100,12 @@ func TestAWrongFlagLeavesNoQueryWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	muster := binary(t) // the build can take longer than the wait below
+
 	// The program reads for a fixed time, which a busy machine can miss. systemd then starts it again, as this does.
 	eventually(t, "SERVFAIL for the query that waits", func() (bool, string) {
 		manager, firstMessage := fakeManager(t)
-		cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$0" agent -no-such-flag`, binary(t))
+		cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$0" agent -no-such-flag`, muster)
 		cmd.Env = append(os.Environ(), "LISTEN_FDS=1", "LISTEN_FDNAMES="+storedName, "NOTIFY_SOCKET="+manager)
 		cmd.ExtraFiles = []*os.File{file}
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,8 @@ type engine struct {
 	mu      sync.Mutex
 	running string        // the container's inspect response; empty: it is not running
 	gate    chan struct{} // the list request blocks until this is closed
+
+	followed atomic.Bool // an agent has opened the stream of events
 }
 
 func (e *engine) serve(t *testing.T, socket string) *http.Server {
@@ -42,6 +45,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/events":
 		http.NewResponseController(w).Flush()
+		e.followed.Store(true)
 		<-r.Context().Done()
 	case "/containers/json":
 		if gate != nil {

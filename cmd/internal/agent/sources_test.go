@@ -33,6 +33,7 @@ type estate struct {
 	kubernetes             *kubetest.Server
 
 	socket     string
+	engine     *engine
 	containers *http.Server
 }
 
@@ -105,7 +106,8 @@ func TestEverySourceReachesEveryConsumer(t *testing.T) {
 func startEstate(t *testing.T) *estate {
 	dir := testhost.SocketDir(t)
 	e := &estate{T: t, consul: startAgent(t, "", nil), kubernetes: kubetest.New("1"), socket: filepath.Join(dir, "s")}
-	e.containers = new(engine).serve(t, e.socket)
+	e.engine = new(engine)
+	e.containers = e.engine.serve(t, e.socket)
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	if err := os.WriteFile(kubeconfig, kubetest.Kubeconfig(e.serve(e.kubernetes)), 0o600); err != nil {
 		t.Fatal(err)
@@ -191,7 +193,13 @@ func (e *estate) setContainer(status string) {
 			"State": {"Running": true, "StartedAt": "2020-01-01T00:00:00Z", "Health": {"Status": %q}},
 			"NetworkSettings": {"Ports": {"80/tcp": [{"HostIp": "192.0.2.7", "HostPort": "80"}]}}}`, result)
 	}
+
+	// Unlike Docker and Podman, the mock replays no events. An agent that got its list from the old engine and its events
+	// from the new one would never see the change.
+	testwait.Until(e.T, "the agent follows the engine's events", e.engine.followed.Load)
 	e.containers.Close()
+
+	e.engine = next
 	e.containers = next.serve(e.T, e.socket)
 }
 
