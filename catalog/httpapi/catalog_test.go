@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/health"
 	"muster/catalog/httpapi/internal/endpoint"
 )
@@ -471,6 +472,22 @@ func TestNoMesh(t *testing.T) {
 	for _, path := range []string{"/v1/connect/ca/roots", "/v1/connect/intentions", "/v1/config/service-defaults", "/v1/discovery-chain/web", "/v1/peerings"} {
 		if r := f.do("GET", path, ""); r.status != http.StatusNotFound {
 			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
+	}
+}
+
+func TestPrometheusSDHasALabelForEachNamedPort(t *testing.T) {
+	f := newFixture(t, nil)
+	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: catalog.Level}); err != nil {
+		t.Fatal(err)
+	}
+	f.put("/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web",
+		"Ports": [{"Name": "http", "Port": 80, "Default": true}, {"Name": "admin-api", "Port": 9100}]}}`)
+
+	got := f.get("/v1/prometheus/sd")
+	for _, label := range []string{`_port":"80"`, `_port_http":"80"`, `_port_admin_api":"9100"`} {
+		if !strings.Contains(got, `"__meta_consul_service`+label) {
+			t.Errorf("no label ends in %s: %s", label, got)
 		}
 	}
 }

@@ -5,6 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 require prometheus:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 python3:python3
 setup "$@"
+. "$repo/contrib/test/systemd/manual.sh"
 isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
 wait_seconds=20 # replaces every "for" but that of MusterServiceImpaired, which must outlast the ordinary day
@@ -62,6 +63,10 @@ rule_files: [alerts.yml]
 scrape_configs:
   - {job_name: muster, $targets}
   - {job_name: muster-limited, authorization: {credentials: $limited}, $targets}
+  - job_name: ports
+    http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=shop', refresh_interval: 5s}]
+    relabel_configs:
+$(block_with contrib/docs/use/monitoring.md yaml service_port_metrics)
 YML
 start_prometheus() {
   spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.path="$tmp/tsdb" --web.listen-address="$net.9:9090" \
@@ -130,6 +135,12 @@ for job in muster muster-limited; do
   is 1 value "$(panel 'Services down' $job)"
   is 1 value "$(panel 'Services degraded' $job)"
 done
+
+step "the manual's rule scrapes the port that is named metrics, where there is one"
+named='[{"Name": "http", "Port": 80, "Default": true}, {"Name": "metrics", "Port": 9100}]'
+put agent/service/register "{\"ID\": \"shop-1\", \"Name\": \"shop\", \"Ports\": $named}"
+put agent/service/register '{"ID": "shop-2", "Name": "shop", "Port": 81}'
+is "$net.4:81 $net.4:9100" series 'up{job="ports"}' instance
 
 step 'the leader dies, and the alerts go on'
 active_since() { curl -sSf "http://$net.9:9090/api/v1/alerts" | jq -r '.data.alerts[] | select(.labels.job == "muster" and .labels.service == "db" and .state == "firing").activeAt'; }

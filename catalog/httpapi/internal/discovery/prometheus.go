@@ -83,6 +83,9 @@ func target(e catalog.Entry) targetGroup {
 		metaLabel + "service_port":    strconv.Itoa(i.Port),
 		metaLabel + "tags":            "," + strings.Join(i.Tags, ",") + ",", // the outer commas let a pattern match ",TAG," at any position
 	}
+	for _, p := range i.Ports {
+		labels[metaLabel+"service_port_"+strings.Map(labelRune, p.Name)] = strconv.Itoa(p.Port)
+	}
 	addLabels(labels, "metadata_", n.Meta)
 	addLabels(labels, "tagged_address_", n.TaggedAddresses)
 	addLabels(labels, "service_metadata_", i.Meta)
