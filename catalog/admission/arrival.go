@@ -6,39 +6,48 @@ import (
 	"time"
 )
 
-// paceInterval is how often an Arrival looks at the progress of its message.
-const paceInterval = time.Second
+const (
+	// lookInterval is how often an Arrival looks at the progress of its message.
+	lookInterval = 250 * time.Millisecond
+
+	// tolerableLag is how far a sender may fall behind while its room is wanted. It is enough for TCP to recover from
+	// several lost packets in a row.
+	tolerableLag = 4 * time.Second
+
+	// urgentLag takes the place of tolerableLag while the demand is urgent. A program that hangs may have more uploads in
+	// the queue. If each of those got the full time, a healthy request behind them would run out of patience.
+	urgentLag = time.Second
+)
 
 // An Arrival reads a message that has been given room at a gate before it has arrived.
 //
 // Such room is cheap to get: a sender announces a large message, sends nothing more, and keeps others out until its
-// deadline. So while others want room, an Arrival gives up on a sender who is too slow to meet that deadline anyway.
-// While nobody else wants room, a sender may pause for as long as its deadline allows.
+// deadline. So while others want that room, an Arrival gives up on a sender who has fallen too far behind the pace that
+// its deadline requires. While nobody else wants the room, a sender may pause for as long as its deadline allows.
 type Arrival struct {
-	gate  *Gate
-	from  io.Reader
-	pace  int // bytes that must arrive in each paceInterval
-	abort func()
+	gate    *Gate
+	sender  Caller
+	from    io.Reader
+	perByte time.Duration // the time that each byte may take
+	abort   func()
 
 	mu       sync.Mutex
 	timer    *time.Timer
-	reading  bool   // a Read waits for the sender
-	received int    // bytes since the last look
-	waiters  uint64 // how many the gate had seen at the last look
+	reading  bool          // a Read waits for the sender
+	received int           // bytes since the last look
+	lag      time.Duration // how far the sender is behind the pace. Sending faster earns no credit for later
 	stopped  bool
 	aborted  bool
 }
 
 // Receive returns an Arrival for a message of size bytes, which its sender has to deliver within timeout. abort must make
 // a blocked read fail, and must not block itself. The caller must call Stop.
-func (g *Gate) Receive(from io.Reader, size int, timeout time.Duration, abort func()) *Arrival {
-	a := &Arrival{gate: g, from: from, abort: abort}
-	a.pace = int(float64(size) * paceInterval.Seconds() / timeout.Seconds())
-	_, a.waiters = g.demand()
+func (g *Gate) Receive(sender Caller, from io.Reader, size int, timeout time.Duration, abort func()) *Arrival {
+	a := &Arrival{gate: g, sender: sender, from: from, perByte: timeout / time.Duration(size), abort: abort}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.timer = time.AfterFunc(paceInterval, a.look)
+	a.timer = time.AfterFunc(lookInterval, a.look)
 	return a
 }
 
@@ -69,7 +78,7 @@ func (a *Arrival) Stop() {
 	a.timer.Stop()
 }
 
-// look aborts the message if its sender has held others up since the last look.
+// look aborts the message if its sender holds others up.
 func (a *Arrival) look() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -77,23 +86,27 @@ func (a *Arrival) look() {
 		return
 	}
 
-	anyWaits, waiters := a.gate.demand()
-	wanted := anyWaits || waiters != a.waiters
-	if wanted && a.reading && a.received < a.pace {
+	if a.reading {
+		a.lag = max(a.lag+lookInterval-time.Duration(a.received)*a.perByte, 0)
+	} else {
+		a.lag = 0 // this agent is not waiting for the sender, so any delay is its own
+	}
+	a.received = 0
+
+	if a.holdsOthersUp() {
 		a.aborted = true
 		a.abort()
 		return
 	}
-
-	a.received = 0
-	a.waiters = waiters
-	a.timer.Reset(paceInterval)
+	a.timer.Reset(lookInterval)
 }
 
-// demand reports whether anybody waits for room now, and how many have found none so far.
-func (g *Gate) demand() (anyWaits bool, waiters uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	return g.waiting > 0, g.arrivals
+func (a *Arrival) holdsOthersUp() bool {
+	switch {
+	case a.lag >= tolerableLag:
+		return a.gate.demandOn(a.sender) != unwanted
+	case a.lag >= urgentLag:
+		return a.gate.demandOn(a.sender) == urgent
+	}
+	return false
 }

@@ -38,6 +38,7 @@ type Gate struct {
 	mu            sync.Mutex
 	used, waiting int
 	arrivals      uint64
+	refusedAt     time.Time // when work was last turned away because the gate was full
 	shares        map[Caller]*share
 }
 
@@ -55,31 +56,43 @@ func (g *Gates) Of(name string) *Gate {
 
 // share is what one caller holds and waits for.
 type share struct {
-	held  int
-	queue []*waiter
+	held      int
+	queue     []*waiter
+	refusedAt time.Time // when work was last turned away because this share was used up
 }
 
 type waiter struct {
 	size     int
 	arrival  uint64
+	urgentAt time.Time // when half of its patience is used up
 	admitted chan struct{}
 }
 
 // Enter waits at most patience until there is room. Work above a caller's share counts as that share, so one large request
 // still passes. The error is Busy, or the cause of ctx. Otherwise the caller must call leave once.
 func (g *Gate) Enter(ctx context.Context, who Caller, size int, patience time.Duration) (leave func(), err error) {
+	room, err := g.Reserve(ctx, who, size, patience)
+	if err != nil {
+		return nil, err
+	}
+	return room.Leave, nil
+}
+
+// Reserve is like Enter, for work that may turn out to be smaller.
+func (g *Gate) Reserve(ctx context.Context, who Caller, size int, patience time.Duration) (*Room, error) {
 	size = max(min(size, g.perCaller()), 1)
-	leave = func() { g.update(who, func(s *share) { g.give(s, -size) }) }
+
 	var w *waiter
+	var err error
 	g.update(who, func(s *share) {
 		switch {
-		case g.waiting == 0 && g.used+size <= g.Size && s.held+size <= g.perCaller():
+		case g.waiting == 0 && g.used+size <= g.Size && g.fitsShare(s, size):
 			g.give(s, size)
 		case g.MaxWaiting > 0 && g.waiting+size > g.MaxWaiting && len(s.queue) > 0:
 			err = g.busy()
 		default:
 			g.arrivals++
-			w = &waiter{size, g.arrivals, make(chan struct{})}
+			w = &waiter{size: size, arrival: g.arrivals, urgentAt: time.Now().Add(patience / 2), admitted: make(chan struct{})}
 			s.queue, g.waiting = append(s.queue, w), g.waiting+size
 		}
 	})
@@ -89,7 +102,7 @@ func (g *Gate) Enter(ctx context.Context, who Caller, size int, patience time.Du
 	if err != nil {
 		return nil, err
 	}
-	return leave, nil
+	return &Room{gate: g, holder: who, size: size}, nil
 }
 
 func (g *Gate) await(ctx context.Context, who Caller, w *waiter, patience time.Duration) (err error) {
@@ -106,6 +119,7 @@ func (g *Gate) await(ctx context.Context, who Caller, w *waiter, patience time.D
 	g.update(who, func(s *share) {
 		if at := slices.Index(s.queue, w); at >= 0 {
 			s.queue, g.waiting = slices.Delete(s.queue, at, at+1), g.waiting-w.size
+			g.noteRefusal(s, w.size)
 		} else { // it was admitted meanwhile
 			err = nil
 		}
@@ -114,6 +128,8 @@ func (g *Gate) await(ctx context.Context, who Caller, w *waiter, patience time.D
 }
 
 func (g *Gate) perCaller() int { return cmp.Or(g.PerCaller, g.Size) }
+
+func (g *Gate) fitsShare(s *share, size int) bool { return s.held+size <= g.perCaller() }
 
 func (g *Gate) give(s *share, size int) { s.held, g.used = s.held+size, g.used+size }
 
@@ -154,7 +170,7 @@ func (g *Gate) next() (best *share) {
 		return nil
 	}
 	for _, s := range g.shares {
-		if len(s.queue) == 0 || s.held+s.queue[0].size > g.perCaller() {
+		if len(s.queue) == 0 || !g.fitsShare(s, s.queue[0].size) {
 			continue
 		}
 		if best == nil || cmp.Or(cmp.Compare(s.held, best.held), cmp.Compare(s.queue[0].arrival, best.queue[0].arrival)) < 0 {

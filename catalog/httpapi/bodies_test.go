@@ -1,12 +1,16 @@
 package httpapi
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +21,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/admission"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // newGatedAgent returns an agent without a network, and its gates.
@@ -159,38 +164,161 @@ func TestABlockingQueryHoldsNoRoomForItsBody(t *testing.T) {
 	})
 }
 
-// abortableWriter belongs to a request whose body fails when the read deadline is set to the present.
-type abortableWriter struct {
-	*httptest.ResponseRecorder
-	body *io.PipeWriter
+// beginUpload sends the first half of a large body over a real connection. The reader yields the response.
+func beginUpload(t *testing.T, f *fixture) *bufio.Reader {
+	c, err := net.Dial("tcp", f.host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
+
+	const header = "PUT /v1/kv/idle HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n"
+	if _, err := io.WriteString(c, header+strings.Repeat("x", 50_000)); err != nil {
+		t.Fatal(err)
+	}
+	return bufio.NewReader(c)
 }
 
-func (w abortableWriter) SetReadDeadline(at time.Time) error {
-	if !at.IsZero() && !at.After(time.Now()) {
-		w.body.CloseWithError(io.ErrNoProgress)
+// It needs a real connection, because net/http ends the context of a request whose read is interrupted.
+func TestAnIdleUploadYieldsItsRoom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for real timers")
 	}
+
+	control := admission.New(func() int { return 0 }, slog.New(slog.DiscardHandler))
+	control.Bodies.PerCaller = 0
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Admission = control })
+
+	response := beginUpload(t, f)
+	testwait.Until(t, "the upload has its room", func() bool { return !isEmptyGate(t, &control.Bodies) })
+
+	if _, err := control.Bodies.Enter(t.Context(), admission.Caller{Address: "other"}, control.Bodies.Size, testwait.Timeout); err != nil {
+		t.Fatalf("the caller that waits gets no room: %v", err)
+	}
+
+	res, err := http.ReadResponse(response, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusTooManyRequests || res.Header.Get("Retry-After") == "" {
+		t.Errorf("the idle upload gets %s with the headers %v, want 429 with Retry-After", res.Status, res.Header)
+	}
+}
+
+// lateBody fails as a connection does at its deadline.
+type lateBody struct{ endRequest context.CancelFunc }
+
+func (b lateBody) Read([]byte) (int, error) {
+	b.endRequest()
+	return 0, os.ErrDeadlineExceeded
+}
+
+func TestALateBodyIsNotTakenForAClientThatHasGone(t *testing.T) {
+	f, _ := newGatedAgent(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	w := httptest.NewRecorder()
+	f.ServeHTTP(w, httptest.NewRequestWithContext(ctx, "PUT", "http://localhost/v1/kv/a", lateBody{cancel}))
+	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "within 30s") {
+		t.Errorf("%d %s, want 400 with the time limit", w.Code, w.Body)
+	}
+}
+
+// pausedLeader commits each write only after five seconds.
+type pausedLeader struct{ Consensus }
+
+func (p pausedLeader) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	time.Sleep(5 * time.Second)
+	return p.Consensus.Apply(ctx, c)
+}
+
+// slowDisk stores each registration only after five seconds.
+type slowDisk struct{ fakeAgent }
+
+func (*slowDisk) Register(by *command.Requester, _ catalog.ServiceDefinition, _ bool) error {
+	time.Sleep(5 * time.Second)
+	by.Stored()
 	return nil
 }
 
-func TestAnIdleUploadYieldsItsRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, control := newGatedAgent(t)
-		control.Bodies.PerCaller = 1
-		large := strings.Repeat("x", 100_000)
+func TestRequestsCountWithTheirRealSize(t *testing.T) {
+	const register = "/v1/agent/service/register"
+	verboseCheck := fmt.Sprintf(`{"TTL": "1m", "Notes": %q}`, strings.Repeat("x", 800))
 
-		from, to := io.Pipe()
-		defer to.Close()
-		idle := abortableWriter{httptest.NewRecorder(), to}
-		go f.ServeHTTP(idle, httptest.NewRequest("PUT", "http://localhost/v1/kv/idle", from))
-		_, _ = io.WriteString(to, large)
+	for _, tt := range []struct {
+		name, path, body string
+		protocol         int
+		announced        bool // the request states its length
+		requests         int
+		refused          int
+	}{
+		{"registrations of 3.5 kB", register, serviceWithChecks("web", 4, verboseCheck), 1, true, 300, 0},
+		{"registrations with 120 checks", register, serviceWithChecks("web", 120, `{"TTL": "1m"}`), 1, true, 100, 0},
+		{"40 kB in chunks", "/v1/kv/a", strings.Repeat("x", 40_000), 1, false, 90, 0},
+		{"10 kB without a length over HTTP/2", "/v1/kv/a", strings.Repeat("x", 10_000), 2, false, 300, 0},
+		{"such bodies beyond the caller's share", "/v1/kv/a", strings.Repeat("x", 30<<10), 2, false, 1700, 1700 - 48<<10/30},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, func(c *Config, d *Deps) {
+					withoutNetwork(c, d)
+					d.Admission = admission.New(func() int { return 0 }, slog.New(slog.DiscardHandler))
+					d.Consensus = pausedLeader{d.Consensus}
+					d.Registrations = new(slowDisk)
+				})
 
-		w := httptest.NewRecorder()
-		f.ServeHTTP(w, newPut("/v1/kv/a", large))
-		synctest.Wait()
-		if w.Code != 200 || idle.Code != 429 {
-			t.Errorf("the waiting upload gets %d %s, and the idle one %d", w.Code, w.Body, idle.Code)
+				var refused atomic.Int32
+				var programs sync.WaitGroup
+				for range tt.requests {
+					programs.Go(func() {
+						w, r := httptest.NewRecorder(), newPut(tt.path, tt.body)
+						r.ProtoMajor = tt.protocol
+						if !tt.announced {
+							r.ContentLength = -1
+						}
+
+						began := time.Now()
+						f.ServeHTTP(w, r)
+						if w.Code == http.StatusTooManyRequests {
+							refused.Add(1)
+						} else if took := time.Since(began); w.Code != http.StatusOK || took > 5*time.Second {
+							t.Errorf("%d %.100s after %v, want 200 without a wait for room", w.Code, w.Body, took)
+						}
+					})
+					synctest.Wait()
+				}
+				programs.Wait()
+
+				if got := int(refused.Load()); got != tt.refused {
+					t.Errorf("%d of %d requests are refused, want %d", got, tt.requests, tt.refused)
+				}
+			})
+		})
+	}
+}
+
+func TestABodyWithoutALengthArrivesWhole(t *testing.T) {
+	for _, protocol := range []int{1, 2} {
+		for size, want := range map[int]int{16<<10 + 1: 200, 40<<10 + 1: 200, 100_000: 200, 512 << 10: 200, 512<<10 + 1: 413} {
+			f, control := newGatedAgent(t)
+			value := strings.Repeat("0123456789", size/10+1)[:size]
+
+			w, r := httptest.NewRecorder(), newPut("/v1/kv/a", value)
+			r.ProtoMajor = protocol
+			r.ContentLength = -1
+			f.ServeHTTP(w, r)
+
+			if w.Code != want || (want == 200 && f.get("/v1/kv/a?raw") != value) {
+				t.Errorf("HTTP/%d, %d bytes: status %d, want %d and the same value", protocol, size, w.Code, want)
+			}
+			if !isEmptyGate(t, &control.Bodies) || !isEmptyGate(t, &control.ReadAhead) {
+				t.Errorf("HTTP/%d, %d bytes: the request keeps its room", protocol, size)
+			}
 		}
-	})
+	}
 }
 
 // stalledAgent stores each registration, and then waits for servers that do not answer.

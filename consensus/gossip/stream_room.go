@@ -83,7 +83,8 @@ func (c *gatedConn) admit() (io.Reader, error) {
 
 	// Half of the stream's time is left for the exchange itself.
 	gate, timeout := c.by.room, c.by.streamTimeout
-	leave, err := gate.Enter(c.ctx, admission.Caller{Address: hostOf(c.RemoteAddr())}, size, timeout/2)
+	sender := admission.Caller{Address: hostOf(c.RemoteAddr())}
+	leave, err := gate.Enter(c.ctx, sender, size, timeout/2)
 	if admission.IsRefusal(err) {
 		c.by.log.throttled("room", slog.LevelWarn, "gossip refused: too many large messages at once", "address", c.RemoteAddr().String())
 	}
@@ -91,7 +92,7 @@ func (c *gatedConn) admit() (io.Reader, error) {
 		return nil, err
 	}
 
-	arrival := gate.Receive(rest, size, timeout, func() { _ = c.SetReadDeadline(time.Now()) })
+	arrival := gate.Receive(sender, rest, size, timeout, func() { _ = c.SetReadDeadline(time.Now()) })
 	c.release = func() {
 		arrival.Stop()
 		leave()

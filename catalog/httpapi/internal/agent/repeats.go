@@ -15,8 +15,8 @@ import (
 // copiesOfRepeats is about how often the repeated texts are in memory while a registration is normalized and encoded.
 const copiesOfRepeats = 6
 
-// roomForRepeats estimates that memory from the body alone, for a registration that passes checkRepeats.
-func roomForRepeats(body []byte) int {
+// mostRoomForRepeats is an upper bound for roomForRepeats, from a body that has not been decoded yet.
+func mostRoomForRepeats(body []byte) int {
 	const escaped = len(`\u003c`) // the most that one byte takes in a row
 
 	mostChecks := int64(bytes.Count(body, []byte("{")) - 1)
@@ -24,21 +24,22 @@ func roomForRepeats(body []byte) int {
 	return copiesOfRepeats * int(min(repeated, command.MaxCommandBytes))
 }
 
-// checkRepeats refuses a registration whose repeated texts alone exceed a raft entry. The store would refuse it too, but
-// only after it has built all the rows.
-func checkRepeats(def *catalog.ServiceDefinition) error {
+// roomForRepeats returns the memory that the repeated texts of a registration will take. It refuses a registration if
+// they alone exceed a raft entry. The store would refuse it too, but only after it has built all the rows.
+func roomForRepeats(def *catalog.ServiceDefinition) (int, error) {
 	if len(def.Checks) == 0 {
-		return nil
+		return 0, nil
 	}
 
 	repeated, err := json.Marshal([]any{cmp.Or(def.ID, def.Name), def.Name, def.Tags})
 	if err != nil {
-		return err
+		return 0, err
 	}
 
-	if size := int64(len(repeated)) * int64(len(def.Checks)); size > command.MaxCommandBytes {
-		return catalog.Errorf(catalog.TooLarge, "command is too large: it has at least %d bytes, the limit is %d; "+
+	size := int64(len(repeated)) * int64(len(def.Checks))
+	if size > command.MaxCommandBytes {
+		return 0, catalog.Errorf(catalog.TooLarge, "command is too large: it has at least %d bytes, the limit is %d; "+
 			"each of the %d checks repeats the service's id, name and tags", size, command.MaxCommandBytes, len(def.Checks))
 	}
-	return nil
+	return copiesOfRepeats * int(size), nil
 }

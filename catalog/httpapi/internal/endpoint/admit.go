@@ -19,11 +19,17 @@ func (r *Request) caller() admission.Caller { return admission.CallerOf(r.Author
 
 // enter waits for room at a gate. The request keeps it until its response is sent.
 func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) error {
-	leave, err := g.Enter(r.Context(), r.caller(), size, patience)
-	if err == nil {
-		r.leaves = append(r.leaves, leave)
-	}
+	_, err := r.reserve(g, size, patience)
 	return err
+}
+
+// reserve is like enter, for a size that may turn out to be too high.
+func (r *Request) reserve(g *admission.Gate, size int, patience time.Duration) (*admission.Room, error) {
+	room, err := g.Reserve(r.Context(), r.caller(), size, patience)
+	if err == nil {
+		r.leaves = append(r.leaves, room.Leave)
+	}
+	return room, err
 }
 
 // EnterLogins waits for room among the logins in flight of an auth method. Names of no method share one gate. The error

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"time"
 
 	"muster/catalog"
@@ -15,7 +16,10 @@ import (
 // connection carries hundreds of requests, but it still fits a heartbeat with its output.
 const smallStreamBytes = 8 << 10
 
-var errBodyTooLarge = catalog.Errorf(catalog.TooLarge, "request body is too large, the limit is %d bytes", MaxBodyBytes)
+var (
+	errBodyTooLarge = catalog.Errorf(catalog.TooLarge, "request body is too large, the limit is %d bytes", MaxBodyBytes)
+	errBodyLate     = catalog.Errorf(catalog.Invalid, "the request body did not arrive whole within %v", BodyTimeout)
+)
 
 // readBody reads the whole body and clears the read deadline. net/http notices a disconnected client only after the
 // body has been read. A large body waits for room.
@@ -60,12 +64,22 @@ func (r *Request) waitThenRead(in io.Reader) ([]byte, error) {
 	}
 
 	gate := &r.d.Admission.Bodies
-	if err := r.enter(gate, r.expectedBytes(), r.d.holdTimeout()); err != nil {
+	room, err := r.reserve(gate, r.expectedBytes(), r.d.holdTimeout())
+	if err != nil {
 		return nil, err
 	}
 
 	_ = r.control.SetReadDeadline(time.Now().Add(BodyTimeout))
-	return r.readRest(gate, start, in)
+	rest := r.receive(gate, in)
+	defer rest.Stop()
+
+	if r.ContentLength > 0 {
+		return readAnnounced(start, rest, r.expectedBytes())
+	}
+
+	body, err := readInPieces(start, rest, func(int) error { return nil })
+	room.Shrink(len(body))
+	return body, err
 }
 
 // readThenWait reads an HTTP/2 body. A stream that is not read would use up the window of its connection, and block the
@@ -76,16 +90,29 @@ func (r *Request) readThenWait(in io.Reader) ([]byte, error) {
 		return start, bodyError(err)
 	}
 
-	gate := &r.d.Admission.ReadAhead
-	if err := r.enter(gate, r.expectedBytes(), 0); err != nil {
-		return nil, err
-	}
-
-	body, err := r.readRest(gate, start, in)
+	body, err := r.readAhead(start, in)
 	if err != nil || len(body) <= smallBytes {
 		return body, err
 	}
 	return body, r.enter(&r.d.Admission.Bodies, len(body), r.d.holdTimeout())
+}
+
+// readAhead completes an HTTP/2 body. A body without a length takes its room as it arrives. Such bodies cannot block
+// each other, because one that finds no more room is refused at once.
+func (r *Request) readAhead(start []byte, in io.Reader) ([]byte, error) {
+	gate := &r.d.Admission.ReadAhead
+	takeRoom := func(size int) error { return r.enter(gate, size, 0) }
+	if err := takeRoom(max(int(r.ContentLength), len(start))); err != nil {
+		return nil, err
+	}
+
+	rest := r.receive(gate, in)
+	defer rest.Stop()
+
+	if r.ContentLength > 0 {
+		return readAnnounced(start, rest, r.expectedBytes())
+	}
+	return readInPieces(start, rest, takeRoom)
 }
 
 // expectedBytes returns the most that the body can have.
@@ -96,16 +123,38 @@ func (r *Request) expectedBytes() int {
 	return int(r.ContentLength)
 }
 
-// readRest completes a body that has room at a gate.
-func (r *Request) readRest(gate *admission.Gate, start []byte, in io.Reader) ([]byte, error) {
-	size := r.expectedBytes()
-	rest := gate.Receive(in, size, BodyTimeout, func() { _ = r.control.SetReadDeadline(time.Now()) })
-	defer rest.Stop()
+// receive returns the rest of a body that has room at a gate. The caller must stop the arrival.
+func (r *Request) receive(gate *admission.Gate, in io.Reader) *admission.Arrival {
+	abort := func() { _ = r.control.SetReadDeadline(time.Now()) }
+	return gate.Receive(r.caller(), in, r.expectedBytes(), BodyTimeout, abort)
+}
 
+// readAnnounced completes a body whose size is known.
+func readAnnounced(start []byte, rest io.Reader, size int) ([]byte, error) {
 	all := bytes.NewBuffer(start)
 	all.Grow(size - len(start) + bytes.MinRead)
 	_, err := all.ReadFrom(rest)
 	return all.Bytes(), bodyError(err)
+}
+
+// readInPieces completes a body of unknown size, and allocates memory only for what arrives. It calls admit with the
+// size of each piece.
+func readInPieces(start []byte, rest io.Reader, admit func(size int) error) ([]byte, error) {
+	pieces := [][]byte{start}
+	for {
+		piece, err := io.ReadAll(io.LimitReader(rest, smallStreamBytes))
+		if err != nil {
+			return nil, bodyError(err)
+		}
+		if len(piece) == 0 {
+			return bytes.Join(pieces, nil), nil
+		}
+
+		if err := admit(len(piece)); err != nil {
+			return nil, err
+		}
+		pieces = append(pieces, piece)
+	}
 }
 
 // bodyError returns the client's error for a failed read of the body. err may be nil.
@@ -116,5 +165,12 @@ func bodyError(err error) error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return errBodyTooLarge
 	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return errBodyLate
+	}
 	return catalog.Errorf(catalog.Invalid, "the request body did not arrive whole: %w", err)
 }
+
+// mayEndRead reports whether this agent may have interrupted the read of a body to return an error. net/http then ends
+// the request's context, although the client is still waiting for a response.
+func mayEndRead(err error) bool { return admission.IsRefusal(err) || errors.Is(err, errBodyLate) }

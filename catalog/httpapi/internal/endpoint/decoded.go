@@ -9,27 +9,43 @@ const (
 	smallDecoded = 256 << 10
 )
 
-// AwaitRoomToDecode waits until there is memory for the values of the JSON body, and for extra bytes that the handler
-// will derive from them. The request keeps that room until its handler returns. The error is Busy.
+// AwaitRoomToDecode waits until there is memory for the values of the JSON body, unless they are few. The request keeps
+// that room until its handler returns. The error is Busy.
 //
 // Decode calls it, and only the first call takes room. So a handler has to call it only if it has a decoder of its own, or
-// needs extra bytes.
-func (r *Request) AwaitRoomToDecode(extra int) error {
-	size := decodedSize(r.Body) + extra
-	if size <= smallDecoded || r.leaveDecoded != nil {
+// will call AwaitRoomToDerive. mostDerived is the most that it will ask for there. That room is taken now, because
+// requests that hold room while they wait for more would block each other.
+func (r *Request) AwaitRoomToDecode(mostDerived int) error {
+	size := decodedSize(r.Body)
+	if size <= smallDecoded || r.decodedRoom != nil {
 		return nil
 	}
+	return r.enterDecoded(size + mostDerived)
+}
 
-	leave, err := r.d.Admission.Decoded.Enter(r.Context(), r.caller(), size, r.d.holdTimeout())
-	r.leaveDecoded = leave
+// AwaitRoomToDerive waits until there is memory for the decoded body, and for the bytes that the handler is about to
+// derive from it. If AwaitRoomToDecode has taken more than that, the rest is given back. The error is Busy.
+func (r *Request) AwaitRoomToDerive(derived int) error {
+	size := decodedSize(r.Body) + derived
+	switch {
+	case r.decodedRoom != nil:
+		r.decodedRoom.Shrink(size)
+	case size > smallDecoded:
+		return r.enterDecoded(size)
+	}
+	return nil
+}
+
+func (r *Request) enterDecoded(size int) (err error) {
+	r.decodedRoom, err = r.d.Admission.Decoded.Reserve(r.Context(), r.caller(), size, r.d.holdTimeout())
 	return err
 }
 
 // ReleaseDecoded gives the room back before the handler returns. It does nothing if the request holds none.
 func (r *Request) ReleaseDecoded() {
-	if r.leaveDecoded != nil {
-		r.leaveDecoded()
-		r.leaveDecoded = nil
+	if r.decodedRoom != nil {
+		r.decodedRoom.Leave()
+		r.decodedRoom = nil
 	}
 }
 

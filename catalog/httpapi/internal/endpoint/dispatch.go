@@ -158,7 +158,7 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, req *Request, rt *Route, m 
 
 // Reject answers a request with an error. If the client has disconnected, that is reported as the cause instead.
 func (d *Dispatcher) Reject(w http.ResponseWriter, r *http.Request, err error) {
-	if r.Context().Err() != nil {
+	if r.Context().Err() != nil && !mayEndRead(err) {
 		err = ErrClientGone
 	}
 	d.SendError(w, err)
