@@ -50,6 +50,7 @@ func (f *Forwarder) Apply(ctx context.Context, c command.Command) (command.Resul
 
 // commit retries until the outcome is final or no retry is possible.
 func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error) {
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
@@ -70,8 +71,11 @@ func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error
 		}
 		again := eff != effectTooLate || !w.outcomeUnknown && w.rewrap()
 		w.outcomeUnknown = w.outcomeUnknown || eff == effectUnknown
-		if w.outcomeUnknown && !w.idempotent || !again || !f.pause(ctx, changed, attempt) {
+		if w.outcomeUnknown && !w.idempotent || !again {
 			return command.Result{}, w.failure(err)
+		}
+		if !f.pause(ctx, changed, attempt) {
+			return command.Result{}, w.failure(f.withCause(err, began))
 		}
 		f.cfg.Metrics.Retried("write")
 	}

@@ -79,6 +79,10 @@ func (f *Forwarder) callUntilDeposed(ctx context.Context, addr string, q query) 
 	attemptCtx, stop := f.untilDeposed(ctx, addr)
 	defer stop()
 	r, sent, err := f.call(attemptCtx, addr, q)
+	if err == nil {
+		f.hearsay.note(addr, r)
+	}
+
 	cause := context.Cause(attemptCtx)
 	if err == nil || ctx.Err() == nil && (cause == nil || errors.Is(cause, errSlow)) { // otherwise it is not the server's fault
 		f.leaderBreaker.record(addr, err == nil || errors.Is(err, ErrOldServer))

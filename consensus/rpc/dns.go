@@ -183,6 +183,7 @@ func (f *Forwarder) sendMessage(ctx context.Context, addr string, q query) (repl
 
 // sendUpdate sends an update to the leader.
 func (f *Forwarder) sendUpdate(ctx context.Context, m Message, q query) ([]byte, error) {
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
@@ -213,7 +214,7 @@ func (f *Forwarder) sendUpdate(ctx context.Context, m Message, q query) ([]byte,
 			}
 		}
 		if !f.pause(ctx, changed, attempt) {
-			return nil, effectNone.err(err.Error())
+			return nil, effectNone.err(f.withCause(err, began).Error())
 		}
 		f.cfg.Metrics.Retried("write")
 	}

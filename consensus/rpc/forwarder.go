@@ -79,6 +79,7 @@ type Forwarder struct {
 	feeds         *feedClient
 	local         *stateWaiter
 	shown         highestShown
+	hearsay       hearsay
 	balancer      *balancer
 	leaderBreaker *breaker // by server address
 	remoteBreaker *breaker // by datacenter name

@@ -40,14 +40,19 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 	}
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
+
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		leader, changed := f.leader()
 		fresh, err := f.tryRead(ctx, leader, mode)
 		if err == nil {
 			return fresh, nil
 		}
-		if errors.Is(err, catalog.ErrBehind) || !f.pause(ctx, changed, attempt) {
+		if errors.Is(err, catalog.ErrBehind) {
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", err)
+		}
+		if !f.pause(ctx, changed, attempt) {
+			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w", f.withCause(err, began))
 		}
 		f.cfg.Metrics.Retried("index")
 	}

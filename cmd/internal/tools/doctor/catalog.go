@@ -134,7 +134,7 @@ func evaluateServices(services map[string]api.AgentService) []Finding {
 
 // checkNames finds services and nodes whose names are not valid in DNS.
 func checkNames(ctx context.Context, c *agentInfo) []Finding {
-	services, err := c.Agent.Services(ctx, client.Query{})
+	services, err := c.Agent.Services(ctx, ownCopy)
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}

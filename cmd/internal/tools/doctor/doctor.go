@@ -79,13 +79,14 @@ type check struct {
 // precondition returns the reason to skip a check, or "" if it can run.
 type precondition func(*agentInfo) string
 
-// allChecks lists the checks in the order of the output.
+// allChecks lists the checks in the order of the output. A fault comes before those that it can cause.
 var allChecks = []check{
 	{name: "agent", diagnose: checkAgent},
 	{name: "cpu", diagnose: checkCPU},
 	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
 	{name: "reload", needs: []precondition{needsAgent}, diagnose: checkReload},
 	{name: "address", diagnose: checkAddress},
+	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer, needsServers}, diagnose: checkQuorum},
 	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer, needsServers}, diagnose: checkCatalog},
 	{name: "connections", needs: []precondition{needsAgent, needsAddress}, diagnose: checkConnections},
 	{name: "callers", needs: []precondition{needsAgent}, diagnose: checkCallers},
@@ -97,7 +98,6 @@ var allChecks = []check{
 	{name: "probes", needs: []precondition{needsAgent}, diagnose: checkProbes},
 	{name: "external", diagnose: checkUnobserved},
 	{name: "names", needs: []precondition{needsAgent, needsAddress, needsServers}, diagnose: checkNames},
-	{name: "quorum", needs: []precondition{needsAgent, needsAddress, needsActiveServer, needsServers}, diagnose: checkQuorum},
 	{name: "members", needs: []precondition{needsAgent, needsAddress}, diagnose: checkMembers},
 	{name: "reach", diagnose: checkReach},
 	{name: "histories", needs: []precondition{needsAgent, needsAddress}, diagnose: checkLineages},

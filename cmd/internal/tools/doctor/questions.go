@@ -18,13 +18,17 @@ type questions struct {
 	metrics      func() ([]metrics.Value, error)
 }
 
+// ownCopy reads the catalog from which the agent answers DNS queries. Any other read would wait for a leader, and without
+// one its timeout would be reported as a fault of its own.
+var ownCopy = client.Query{Stale: true}
+
 func newQuestions(ctx context.Context, agent *client.Client) questions {
 	return questions{
 		members: sync.OnceValues(func() ([]api.AgentMember, error) {
 			return agent.Members(ctx, false, "")
 		}),
 		nodes: sync.OnceValues(func() ([]api.Node, error) {
-			return agent.Nodes(ctx, client.Query{})
+			return agent.Nodes(ctx, ownCopy)
 		}),
 		serverHealth: sync.OnceValues(func() (*api.AutopilotHealth, error) {
 			return agent.AutopilotHealth(ctx, client.Query{})
