@@ -36,9 +36,9 @@ func (in *input) parse() ([]byte, *hujson.Value, *syntaxError) {
 	if limit := cmp.Or(in.maxBytes, DefaultMaxBytes); len(data) > limit {
 		return nil, nil, &syntaxError{0, fmt.Sprintf("has %d bytes, the limit is %d", len(data), limit)}
 	}
-	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors leave a byte order mark
-	if isUTF16(data) {
-		return nil, nil, &syntaxError{0, "is UTF-16 text; save it as UTF-8"}
+	data, err := AsUTF8(data)
+	if err != nil {
+		return nil, nil, &syntaxError{0, err.Error()}
 	}
 	if i := invalidUTF8(data); i >= 0 {
 		return data, nil, &syntaxError{i, "is not UTF-8 text"}
@@ -89,6 +89,16 @@ func looksLikeHCL(data []byte) bool {
 		}
 	}
 	return hash
+}
+
+// AsUTF8 removes the byte order mark that some editors leave, and refuses UTF-16. Its error continues a sentence that
+// begins with the name of the text.
+func AsUTF8(data []byte) ([]byte, error) {
+	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	if isUTF16(data) {
+		return nil, errors.New("is UTF-16 text; save it as UTF-8")
+	}
+	return data, nil
 }
 
 // isUTF16 reports whether a text is UTF-16, with or without a byte order mark.

@@ -3,7 +3,6 @@ package kv
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -189,13 +188,6 @@ func (s *commandSet) delete(c *cli.Context) error {
 	return nil
 }
 
-// exportedKey is a key in the format of "consul kv export".
-type exportedKey struct {
-	Key   string `json:"key"`
-	Flags uint64 `json:"flags"`
-	Value []byte `json:"value"` // base64 in JSON
-}
-
 func (s *commandSet) exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
@@ -274,19 +266,4 @@ func (s *commandSet) importKeys(c *cli.Context) error {
 		fmt.Fprintf(s.Stdout, "Imported: %s\n", console.Cell(prefix+k.Key))
 	}
 	return nil
-}
-
-// parseExport validates the whole export, so that nothing is written from a malformed one.
-func parseExport(data []byte) ([]exportedKey, error) {
-	var keys []exportedKey
-	if err := json.Unmarshal(data, &keys); err != nil {
-		return nil, fmt.Errorf("the data is not what kv export prints: %w", err)
-	}
-	for i := range keys {
-		keys[i].Key = strings.TrimPrefix(keys[i].Key, "/")
-		if keys[i].Key == "" {
-			return nil, fmt.Errorf("the data is not what kv export prints: entry %d has no key", i+1)
-		}
-	}
-	return keys, nil
 }

@@ -1,0 +1,53 @@
+package kv
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestParseExport(t *testing.T) {
+	const good = `{"key": "a", "flags": 7, "value": "dg=="}`
+
+	for _, tt := range []struct {
+		name, data string
+		mistakes   []string // parts of the error
+	}{
+		{"an export", "[" + good + "]", nil},
+		{"a byte order mark and CRLF", "\ufeff[\r\n" + good + "\r\n]\r\n", nil},
+		{"UTF-16 with its mark", "\xff\xfe[\x00]\x00", []string{"is UTF-16 text; save it as UTF-8"}},
+		{"UTF-16 without a mark", "\x00[\x00]", []string{"is UTF-16 text"}},
+		{"nothing", "", []string{"line 1, column 1: unexpected end"}},
+		{"a missing comma", "[\n" + good + "\n  " + good + "]", []string{"line 3, column 3: invalid character '{'"}},
+		{"an entry without a list", good, []string{"must be in a list"}},
+		{"a value in plain text before its key", `[{"value": "hello!", "key": "b"}]`, []string{`entry 1 (key "b") has a value that is not in base64`}},
+		{"the same mistake twice", "[{},\n{}]", []string{"line 1, column 2: entry 1 has no key", "line 2, column 1: entry 2 has no key"}},
+		{"very many mistakes", "[" + strings.Repeat("{},", 99) + "{}]", []string{"entry 20 has no key\nthere are more mistakes"}},
+		{
+			"each kind of mistake",
+			"[\n" + good + `,
+{"key": "b", "value": 5},
+{"key": "c", "flags": "1"},
+{"key": 1},
+"d"]`,
+			[]string{
+				`line 3, column 1: entry 2 (key "b") has a value that is not in base64`,
+				`line 4, column 1: entry 3 (key "c") needs a whole number`,
+				`line 5, column 1: entry 4 has a key that is not a string`,
+				`line 6, column 1: entry 5 is not an object`,
+			},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			keys, err := parseExport([]byte(tt.data))
+			if tt.mistakes == nil && (err != nil || len(keys) != 1 || keys[0].Flags != 7 || string(keys[0].Value) != "v") {
+				t.Fatalf("got %+v and the error %v, want the key a", keys, err)
+			}
+
+			for _, want := range tt.mistakes {
+				if err == nil || !strings.Contains(err.Error(), want) || keys != nil {
+					t.Errorf("got %d keys and the error %v, want none and %q", len(keys), err, want)
+				}
+			}
+		})
+	}
+}
