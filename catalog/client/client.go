@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/acl"
 	"muster/catalog/api"
 )
 
@@ -62,6 +63,7 @@ type Client struct {
 	timeout time.Duration
 	http    *http.Client
 	hidden  *atomic.Bool // see [Client.ResultsHidden]
+	unknown *atomic.Bool // see [Client.TokenUnknown]
 	warn    func(string) // may be nil
 
 	datacenter string // see [Client.In]
@@ -108,7 +110,8 @@ func New(cfg Config) (*Client, error) {
 		trip, addr = inProcess{cfg.Via}, "this agent"
 	}
 	return &Client{
-		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, hidden: new(atomic.Bool), warn: cfg.Warn,
+		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, warn: cfg.Warn,
+		hidden: new(atomic.Bool), unknown: new(atomic.Bool),
 		http: &http.Client{
 			Transport: trip,
 			// Do not follow redirects: the token is only for the configured agent.
@@ -146,6 +149,9 @@ func (c *Client) Addr() string { return c.addr }
 // ResultsHidden reports whether ACLs may have filtered a response to this client. Agents report that only to callers
 // with a token. Without a token, it reports whether the default policy is deny.
 func (c *Client) ResultsHidden() bool { return c.hidden.Load() }
+
+// TokenUnknown reports whether the agent has refused a request of this client with "ACL not found".
+func (c *Client) TokenUnknown() bool { return c.unknown.Load() }
 
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
@@ -211,6 +217,9 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 	text, err := call.readError(resp)
 	if err != nil {
 		return nil, c.transportError(ctx, call, err)
+	}
+	if resp.StatusCode == http.StatusForbidden && strings.TrimSpace(text) == acl.ErrNotFound.Error() {
+		c.unknown.Store(true)
 	}
 	return nil, &Error{
 		Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(text),

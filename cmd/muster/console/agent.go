@@ -153,9 +153,14 @@ func (con *Console) namedToken(c *cli.Context) (string, error) {
 		if flag := c.String("token"); flag != "" && flag != token && c.String("token-file") == "" {
 			con.Warnf("%s overrides -token: unset it, or write -token-file", from)
 		}
+		con.tokenSource = fmt.Sprintf("the file %s, which %s names", file, from)
 		return token, err
 	}
-	token, _ := con.Setting(c, "token", "HTTP_TOKEN")
+
+	token, from := con.Setting(c, "token", "HTTP_TOKEN")
+	if token != "" {
+		con.tokenSource = from
+	}
 	return token, nil
 }
 

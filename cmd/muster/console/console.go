@@ -52,6 +52,8 @@ type Console struct {
 	own     *ownToken      // of that client; nil if the user has named a token
 	log     logWriter      // replaces standard error, or nil
 
+	tokenSource string // the flag, variable or file in which the user has named a token; empty: none
+
 	fileWarnings []string // that WarnOfFile has printed
 }
 
@@ -184,7 +186,7 @@ func Usagef(c *cli.Context, format string, args ...any) error {
 
 // onUsageError rewords the errors of the flag parser.
 func onUsageError(c *cli.Context, err error, _ bool) error {
-	text := err.Error()
+	text := withValueAdvice(c.Command.Flags, err.Error())
 	if name, unknown := strings.CutPrefix(text, "flag provided but not defined: -"); unknown {
 		text = unknownFlag(c, name)
 	}
@@ -207,6 +209,9 @@ func (con *Console) exit(err error) int {
 		return exitOK
 	}
 	if errors.Is(err, ErrReported) {
+		if hint := con.unknownTokenHint(); hint != "" {
+			fmt.Fprintln(con.Stderr, terminal.WithoutControls(hint))
+		}
 		return exitFailure
 	}
 	if usage, ok := errors.AsType[*usageError](err); ok {
@@ -220,6 +225,9 @@ func (con *Console) exit(err error) int {
 	hint := UntrustedHint(err)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusForbidden {
 		hint = con.own.hint()
+	}
+	if unknown := con.unknownTokenHint(); unknown != "" && mentionsUnknownToken(err) {
+		hint = "\n" + unknown
 	}
 	con.printError("%v%s", err, hint)
 	if _, ok := errors.AsType[*ChildError](err); ok {

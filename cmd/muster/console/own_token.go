@@ -47,6 +47,7 @@ type ownToken struct {
 	configDir    string
 	addressNamed bool
 	advice       atomic.Value // a string about the last connection
+	sentFile     atomic.Value // the path of the token that was sent, as a string
 }
 
 // tokenFor implements [client.Config.TokenFor]. An address that the user has named may be that of any agent, so it is
@@ -70,6 +71,8 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 	default:
 		o.advice.Store("")
 	}
+
+	o.sentFile.Store(file)
 	return readToken(file, "the token of this host")
 }
 
