@@ -41,7 +41,7 @@ func closeWaiting(l *net.TCPListener, until time.Time) {
 
 func failWaiting(c *net.UDPConn, until time.Time) {
 	defer c.Close()
-	if c.SetDeadline(until) != nil {
+	if c.SetReadDeadline(until) != nil { // a query that has been read must still get its reply
 		return
 	}
 	socket, err := adoptSingle(c)
