@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"testing"
@@ -42,5 +43,24 @@ func TestLargeHandshakesShareTheirRoom(t *testing.T) {
 	_ = last.Close()
 	if _, err := send(2 * smallHandshake); err != nil {
 		t.Errorf("a closed connection keeps its room: %v", err)
+	}
+}
+
+func TestKnownPeersHoldNoRoomForHandshakes(t *testing.T) {
+	certs := newCertDir(t)
+	m, _ := start(t, Config{TLS: certs.store("server", verifyAll)})
+	echo(t, m.Layer(ProtoRPC), "ok")
+
+	const share = 16
+	config := &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{certs.pair("client")}}
+	request := append([]byte{ProtoRPC}, make([]byte, 2*smallHandshake)...)
+
+	for n := range share + 1 { // all connections stay open
+		c := tls.Client(dial(t, m, ProtoTLS), config)
+		go c.Write(request)
+
+		if _, err := read(c, len("ok")+2*smallHandshake); err != nil {
+			t.Fatalf("peer %d cannot send much after its handshake: %v", n, err)
+		}
 	}
 }
