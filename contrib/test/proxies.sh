@@ -35,6 +35,19 @@ register() {
 statuses() { curl -s -m 5 -o /dev/null -w '%{http_code}\n' "http://127.0.0.1:$1/[1-${requests:-100}]" | sort -u; }
 instances() { curl -sf -m 5 "http://127.0.0.1:$1/[1-400]" | sort -u | wc -l; }
 
+uses() { curl -sf -m 5 'http://127.0.0.1/[1-400]' | has -x "$1"; }
+
+# answers_on_open_connection sends 200 requests on the descriptor $caller, and prints the instance that answers each.
+answers_on_open_connection() {
+  local line
+  for _ in $(seq 200); do
+    printf 'GET / HTTP/1.1\r\nHost: web\r\n\r\n' >&"$caller"
+    line=''
+    until [[ $line == 10.0.1.* ]]; do read -r -t 10 -u "$caller" line || fail 'HAProxy does not answer on the open connection'; done
+    echo "$line"
+  done
+}
+
 start_muster() {
   start_agent muster 127.0.0.1 -server -bootstrap-expect 1
   agent=$!
@@ -120,9 +133,25 @@ follows_catalog
 register 1 1 8081
 is 41 instances 80
 
-step 'HAProxy fills its 100 servers, and gets more over TCP'
+step 'HAProxy fills its 100 servers'
 register 41 99
 is 100 instances 80
+
+step 'a new instance takes the slot of a drained one, while a caller keeps its connection open'
+exec {caller}<>/dev/tcp/127.0.0.1/80
+answers_on_open_connection | has -x 10.0.1.2:8080 || fail 'the open connection does not reach all instances'
+put 'maintenance/web-2-8080?enable=true'
+is 99 instances 80
+register 2 2 8081
+await 30 'the new instance has the slot' uses 10.0.1.2:8081
+answers_on_open_connection >"$tmp/answers"
+has_no -x 10.0.1.2:8080 "$tmp/answers" || fail 'the drained instance still gets requests'
+has -x 10.0.1.2:8081 "$tmp/answers" || fail 'the new instance gets no requests'
+exec {caller}>&-
+put deregister/web-2-8081
+put 'maintenance/web-2-8080?enable=false'
+
+step 'HAProxy gets more instances over TCP'
 register 100 149
 start_variant 84 -e 's/agent 127/agent tcp@127/' -e 's/8192/65535/' -e 's/web 100/web 200/'
 is 150 instances 84
