@@ -12,6 +12,9 @@ import (
 // turnAwayTime is how long TurnAway reads. That is enough to empty a full socket.
 const turnAwayTime = 100 * time.Millisecond
 
+// turnAwayReplyTime is how long a reply may wait for room in the socket's buffer.
+const turnAwayReplyTime = 5 * time.Second
+
 // TurnAway ends the queries that wait in sockets which no server will read, so that their clients ask another server
 // without a timeout. UDP gets SERVFAIL, and connections are closed. It skips files that are closed or are no sockets.
 func TurnAway(files []*os.File) {
@@ -24,7 +27,10 @@ func TurnAway(files []*os.File) {
 		case *net.TCPListener:
 			all.Go(func() { closeWaiting(s, until) })
 		case *net.UDPConn:
-			all.Go(func() { failWaiting(s, until) })
+			all.Go(func() {
+				defer s.Close()
+				failWaiting(s, until)
+			})
 		}
 	}
 }
@@ -39,9 +45,9 @@ func closeWaiting(l *net.TCPListener, until time.Time) {
 	}
 }
 
+// failWaiting reads queries until a deadline. A query that it has read still gets its reply after that.
 func failWaiting(c *net.UDPConn, until time.Time) {
-	defer c.Close()
-	if c.SetReadDeadline(until) != nil { // a query that has been read must still get its reply
+	if c.SetReadDeadline(until) != nil {
 		return
 	}
 	socket, err := adoptSingle(c)
@@ -59,7 +65,8 @@ func failWaiting(c *net.UDPConn, until time.Time) {
 			continue
 		}
 		if reply, err := new(mdns.Msg).SetRcode(&query, mdns.RcodeServerFailure).Pack(); err == nil && len(reply) <= n {
-			_ = client.send(reply) // the client then waits for its timeout
+			_ = c.SetWriteDeadline(time.Now().Add(turnAwayReplyTime)) // it fails only if the write will fail too
+			_ = client.send(reply)                                    // the client then waits for its timeout
 		}
 	}
 }
