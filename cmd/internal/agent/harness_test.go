@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -36,11 +38,22 @@ import (
 
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
 // intervals on a busy machine.
+// boundMemory keeps the tests below 1.5 GB on any number of cores.
+func boundMemory() {
+	// The tests start hundreds of short-lived agents, so they trade memory for time, up to a limit.
+	debug.SetGCPercent(400)
+	debug.SetMemoryLimit(1 << 30)
+
+	// Each parallel test holds a whole cluster. The flags have not been parsed yet, so -parallel still overrides this.
+	if err := flag.Set("test.parallel", fmt.Sprint(min(runtime.GOMAXPROCS(0), 4))); err != nil {
+		panic(err)
+	}
+}
+
 func TestMain(m *testing.M) {
 	testenv.Clear()
 
-	// The tests start hundreds of short-lived agents, so they trade memory for time.
-	debug.SetGCPercent(400)
+	boundMemory()
 	if err := os.Setenv("TMPDIR", testdisk.FastDir()); err != nil {
 		panic(err)
 	}
