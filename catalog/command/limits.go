@@ -158,6 +158,9 @@ func (s *requestSize) add(c Command) error {
 		if err := atMost(len(r.output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d"); err != nil {
 			return err
 		}
+		if i, is := r.value.(*catalog.Instance); is && len(i.TagRules) > catalog.MaxTagRules {
+			return catalog.Errorf(catalog.TooLarge, "service %.64q has %d tag rules, the limit is %d", i.ID, len(i.TagRules), catalog.MaxTagRules)
+		}
 	}
 	switch c := c.(type) {
 	case *Register:

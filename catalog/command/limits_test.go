@@ -37,3 +37,34 @@ func TestEncodeEntryRefusesLargeRows(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestsAreLimitedInTagRules(t *testing.T) {
+	for _, tc := range []struct {
+		name  string
+		carry func(catalog.Instance) Command
+	}{
+		{"a registration", func(i catalog.Instance) Command { return &Register{Instance: &i} }},
+		{"a batch in a once", func(i catalog.Instance) Command {
+			return &Once{Command: &Batch{Commands: []Command{&Deregister{Node: "n"}, &Register{Instance: &i}}}}
+		}},
+		{"a transaction", func(i catalog.Instance) Command {
+			return &Txn{Ops: []TxnOp{{Service: &TxnService{Verb: "set", Instance: i}}}}
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			withRules := func(n int) Command {
+				return tc.carry(catalog.Instance{ID: "db", TagRules: make([]catalog.TagRule, n)})
+			}
+
+			if err := WithinRequestLimits(withRules(catalog.MaxTagRules)); err != nil {
+				t.Errorf("as many rules as an agent accepts are refused: %v", err)
+			}
+
+			const want = `service "db" has 17 tag rules, the limit is 16`
+			err := WithinRequestLimits(withRules(catalog.MaxTagRules + 1))
+			if catalog.CodeOf(err) != catalog.TooLarge || err.Error() != want {
+				t.Errorf("one more rule gives %v, want %q", err, want)
+			}
+		})
+	}
+}
