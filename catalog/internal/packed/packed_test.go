@@ -87,3 +87,24 @@ func TestRepetition(t *testing.T) {
 		t.Errorf("three repetitions take %d bytes", n)
 	}
 }
+
+// A writer that searched all of a row for each string would take quadratic time. Such a search shows in the row's size.
+func TestOnlyTheStartOfARowIsSearched(t *testing.T) {
+	const text = "a text that is written twice"
+
+	for _, tc := range []struct {
+		name         string
+		bytesBefore  int
+		wantsOneCopy bool
+	}{
+		{"near the start", maxSearchedBytes / 2, true},
+		{"far from the start", maxSearchedBytes, false},
+	} {
+		w := NewWriter(nil)
+		w.Texts([]string{strings.Repeat("x", tc.bytesBefore), text, text})
+
+		if copies := strings.Count(w.written(), text); (copies == 1) != tc.wantsOneCopy {
+			t.Errorf("%s: the row has %d copies of the text", tc.name, copies)
+		}
+	}
+}

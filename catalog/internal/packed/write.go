@@ -24,7 +24,11 @@ func NewWriter(buf []byte) Writer { return Writer{buf[:0]} }
 // minReferenceLen is the shortest string that is worth a reference.
 const minReferenceLen = 3
 
-// Text writes a string. One that is in the dictionary or earlier in the row takes two or three bytes.
+// maxSearchedBytes is how much of a row is searched for an earlier copy of a string. It covers most rows. Searching all of
+// a row for each of its strings would take seconds for an instance with 50,000 tags.
+const maxSearchedBytes = 1024
+
+// Text writes a string. One that is in the dictionary or near the start of the row takes two or three bytes.
 func (w *Writer) Text(s string) {
 	if len(s) >= minReferenceLen {
 		if mayBeWord(s) {
@@ -33,7 +37,8 @@ func (w *Writer) Text(s string) {
 				return
 			}
 		}
-		if at := strings.Index(w.written(), s); at >= 0 {
+		start := w.written()[:min(len(w.body), maxSearchedBytes)]
+		if at := strings.Index(start, s); at >= 0 {
 			w.refer(len(s), at<<1)
 			return
 		}
