@@ -64,6 +64,8 @@ type rowType[T any] struct {
 	watches func(row *T, touch func(watchKey))
 	// beforeWrite is set if the rows yield DNS records; see [zoneBefore].
 	beforeWrite func(t *tx, row *T, gone bool)
+	// afterWrite keeps derived rows and the [entryMemo] current. old is nil for a new row, and now for a removed one.
+	afterWrite func(t *tx, old, now *T)
 	// writes returns the list in which a [Recorder] finds changed rows.
 	writes func(w *Writes) *[]Write[T]
 }
@@ -144,6 +146,7 @@ type packedDescriptor[T any] struct {
 	indexes []index[packed.Row[T]]
 	pack    func(*T) *packed.Row[T]
 	unpack  func(*packed.Row[T]) *T
+	loaded  func(t *tables) // as in [tableDescriptor]
 }
 
 func (d *packedDescriptor[T]) create(t *tables) {
@@ -169,6 +172,9 @@ func (d *packedDescriptor[T]) load(l *loader, t *tables) {
 		sums = sumOf(into)
 	}
 	t.sums.add(sums)
+	if d.loaded != nil {
+		d.loaded(t)
+	}
 }
 
 // singleDescriptor describes a row that exists at most once. Commands replace it without [put]. So they notify its

@@ -26,9 +26,11 @@ func (r *rowType[T]) countFields(h *hasher, sums *rowSums, row *T, sign uint64) 
 	holders := r.audienceOf(row)
 	oldest := levels.At(catalog.LevelDigests, row)
 	if oldest != row && levels.At(catalog.LevelFields-1, row) != row { // most rows have no such field
+		below := r.hashOf(h, levels.At(catalog.LevelFields-1, row))
 		for level := catalog.LevelFields; level <= levels.Newest[T](); level++ {
-			added := r.hashOf(h, levels.At(level, row)) - r.hashOf(h, levels.At(level-1, row))
-			sums.hashes[max(holders, audience(level))] += sign * added
+			hash := r.hashOf(h, levels.At(level, row))
+			sums.hashes[max(holders, audience(level))] += sign * (hash - below)
+			below = hash
 		}
 	}
 	sums.hashes[holders] += sign * r.hashOf(h, oldest) // last, because the row's size is read from the hasher

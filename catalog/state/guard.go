@@ -24,6 +24,7 @@ func transitionsTable() descriptor {
 				touch(watchGuards(r.Service))
 			},
 			beforeWrite: beforeTransitionWrite,
+			afterWrite:  afterTransitionWrite,
 			writes:      func(w *Writes) *[]Write[catalog.HealthTransition] { return &w.Transitions },
 		},
 		field: func(t *tables) *table[catalog.HealthTransition] { return &t.transitions },
@@ -95,31 +96,39 @@ func (t *tx) guardCheck(was, is *catalog.Check) {
 	} else if was != nil && was.Status == is.Status {
 		return
 	}
+
 	if k.ServiceID != "" {
-		if i := t.instance(k.Node, k.ServiceID); i != nil {
-			t.guardInstance(i, was, is)
+		if row := t.instances.packed.first(instancesWithGuards, instanceOn(k.Node, k.ServiceID)); row != nil {
+			t.guardInstance(t.sharedInstance(row), was, is)
 		}
 		return
 	}
-	for i := range t.instances.rows(byID, instancesOn(k.Node)) {
-		t.guardInstance(i, was, is)
+
+	if from, to := worstAround(t.decidingChecks(k.Node, ""), was, is); from == to {
+		t.noteKeptOn(k.Node) // the node's status stays, so that of each instance does too
+		return
+	}
+	for row := range t.instances.packed.rows(instancesWithGuards, instancesOn(k.Node)) {
+		t.guardInstance(t.sharedInstance(row), was, is)
 	}
 }
 
-// guardInstance is guardCheck for one instance.
-func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
-	if i.Guard == nil {
-		return
-	}
-	checks := t.checksFor(i)
-	to := catalog.Worst(checks)
+// worstAround returns the worst status among checks before and after one of them changed. The list is from after the
+// change, and is modified. was and is are as in guardCheck.
+func worstAround(checks []*catalog.Check, was, is *catalog.Check) (from, to catalog.Status) {
+	to = catalog.Worst(checks)
 	if is != nil {
 		checks = slices.DeleteFunc(checks, func(c *catalog.Check) bool { return c.ID == is.ID })
 	}
 	if was != nil {
 		checks = append(checks, was)
 	}
-	switch from := catalog.Worst(checks); {
+	return catalog.Worst(checks), to
+}
+
+// guardInstance is guardCheck for one guarded instance.
+func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
+	switch from, to := worstAround(t.checksFor(i), was, is); {
 	case from == to:
 		t.noteIfKept(i) // a hold hides the change
 	case is == nil && to == catalog.Critical && health.WasKept(was):
@@ -206,42 +215,19 @@ func (t *tx) removeTransitionOf(i *catalog.Instance) {
 }
 
 // failures counts the instances of a service that failed recently.
-func (t *tables) failures(service string, percent int) health.Failures {
-	f := health.Failures{Percent: percent, Healthy: func(limit int) int { return t.countHealthy(service, limit) }}
-	for transition := range t.transitions.rows(transitionsByService, transitionsOf(service)) {
-		if transition.Failed {
-			f.Count++
-		}
+func (t *tx) failures(service string, percent int) health.Failures {
+	return health.Failures{
+		Count:   t.countFailures(service),
+		Percent: percent,
+		Healthy: func(limit int) int { return t.countHealthy(service, limit) },
 	}
-	return f
-}
-
-// countHealthy counts the healthy instances of a service, and stops at limit.
-func (t *tables) countHealthy(service string, limit int) int {
-	n := 0
-	s := &Snapshot{rows: t}
-	onNode := map[string]bool{}
-	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
-		if n >= limit {
-			break
-		}
-		node, known := onNode[i.Node]
-		if !known {
-			node = catalog.Worst(s.ChecksOfInstance(i.Node, "")).Healthy()
-			onNode[i.Node] = node
-		}
-		if node && catalog.Worst(s.ChecksOfInstance(i.Node, i.ID)).Healthy() {
-			n++
-		}
-	}
-	return n
 }
 
 // braked reports whether a service has a brake that no operator has lifted.
 func (t *tables) braked(service string) bool { return t.brake(service).Holds() }
 
 // failurePinned reports whether a failure must be kept, because DNS answers still depend on it.
-func (t *tables) failurePinned(failure *catalog.HealthTransition) bool {
+func (t *tx) failurePinned(failure *catalog.HealthTransition) bool {
 	if t.braked(failure.Service) {
 		return true
 	}
@@ -262,7 +248,8 @@ func (s *Snapshot) Transitions() ([]*catalog.HealthTransition, <-chan struct{}) 
 
 // FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (s *Snapshot) FailurePinned(failure *catalog.HealthTransition) bool {
-	return tablesOf(s).failurePinned(failure)
+	reading := tx{tables: tablesOf(s)}
+	return reading.failurePinned(failure)
 }
 
 // Brakes returns all brakes, sorted by service.

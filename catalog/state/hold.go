@@ -11,6 +11,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 )
 
 // An instance has a hold's check exactly while a hold selects it. Followers store no holds. They get the checks as
@@ -91,13 +92,12 @@ func (t *tables) selected(s *catalog.Selection) (entries []catalog.Entry) {
 	return entries
 }
 
-// members yields the instances of a service, as a hold on a selection finds them.
-func (s *Snapshot) members(service string, selection *catalog.Selection) iter.Seq[health.Member] {
+// members yields the instances of a service, as a hold on a selection finds them. nodeOf looks up a node by its name.
+func (s *Snapshot) members(service string, selection *catalog.Selection, nodeOf func(string) *catalog.Node) iter.Seq[health.Member] {
 	return func(yield func(health.Member) bool) {
-		t, unfiltered := tablesOf(s), &Snapshot{rows: s.rows}
+		t := tablesOf(s)
 		for i := range t.instances.rows(instancesByService, instancesOf(service)) {
-			e := unfiltered.EntryOf(i)
-			m := health.Member{Instance: health.Of(i, e.Checks, t.transition(i.Node, i.ID)), Selected: selection.Matches(e.Node, i)}
+			m := health.Member{Instance: t.guardedHealthOf(i), Selected: selection.Matches(nodeOf(i.Node), i)}
 			for _, rule := range i.TagRules {
 				if i.HasTag(rule.Tag) && !s.hides(acl.Node, i.Node) {
 					m.Roles = append(m.Roles, catalog.Fold(rule.Tag))
@@ -111,7 +111,7 @@ func (s *Snapshot) members(service string, selection *catalog.Selection) iter.Se
 }
 
 // countEmptied counts the services for which a hold needs force.
-func (t *tables) countEmptied(s *catalog.Selection, selected []catalog.Entry) (n int) {
+func (t *tx) countEmptied(s *catalog.Selection, selected []catalog.Entry) (n int) {
 	for service := range byService(selected) {
 		if t.empties(s, service) {
 			n++
@@ -120,10 +120,10 @@ func (t *tables) countEmptied(s *catalog.Selection, selected []catalog.Entry) (n
 	return n
 }
 
-func (t *tables) empties(s *catalog.Selection, service string) bool {
+func (t *tx) empties(s *catalog.Selection, service string) bool {
 	settings := health.Settings{OnlyPassing: t.zone.OnlyPassing()}
 	var members []health.Member
-	for m := range (&Snapshot{rows: t}).members(service, s) {
+	for m := range (&Snapshot{rows: t.tables}).members(service, s, t.node) {
 		if !m.Selected && health.Alone(m.Instance, settings).In() {
 			return false // the usual case reads few instances of a large service
 		}
@@ -156,6 +156,7 @@ func (t *tx) followHolds() {
 	for len(t.reselect) > 0 {
 		at := t.reselect[0]
 		t.reselect = t.reselect[1:]
+		t.memo.keptNoted = nil
 		span := instancesOn(at.Node)
 		if at.ServiceID != "" {
 			span = instanceOn(at.Node, at.ServiceID)
@@ -206,6 +207,20 @@ func (t *tx) noteIfKept(i *catalog.Instance) {
 	}
 }
 
+// noteKeptOn is noteIfKept for the guarded instances of a node. Repeating it adds nothing, until followHolds takes an
+// instance from its queue or a hold's check is written.
+func (t *tx) noteKeptOn(node string) {
+	name := catalog.Fold(node)
+	if t.holds.len() == 0 || t.memo.keptNoted[name] {
+		return
+	}
+
+	for row := range t.instances.packed.rows(instancesWithGuards, instancesOn(node)) {
+		t.noteIfKept(packed.UnpackInstance(row))
+	}
+	remember(&t.memo.keptNoted, name, true)
+}
+
 // stillKept returns the condition that a hold's check must have now. The end of a hold restores neither a failure that
 // has ended meanwhile, nor a brake that an operator has lifted.
 func (t *tables) stillKept(i *catalog.Instance, held *catalog.Check) catalog.Condition {
@@ -226,30 +241,25 @@ func (t *tables) stillKept(i *catalog.Instance, held *catalog.Check) catalog.Con
 
 func (t *tx) putHoldCheck(c *catalog.Check, condition catalog.Condition) {
 	c.Condition = condition
+	t.memo.keptNoted = nil
 	t.putCheck(new(*c))
 	t.sendToFollowers(allFollowers, &command.Register{Node: catalog.Node{Name: c.Node}, SkipNodeUpdate: true, Checks: []*catalog.Check{c}})
 }
 
 // keptConditions returns, for each instance, the condition that says how its guard keeps it, or none.
-func (t *tables) keptConditions(entries []catalog.Entry) []catalog.Condition {
+func (t *tx) keptConditions(entries []catalog.Entry) []catalog.Condition {
 	conditions := make([]catalog.Condition, len(entries))
 	if t.level < catalog.LevelHeldGuards {
 		return conditions
 	}
-	allCritical := map[string]bool{} // by service, because the count may read all its instances
 	for n, e := range entries {
 		i := e.Instance
 		switch failure := t.transition(i.Node, i.ID); {
 		case i.Guard == nil || failure == nil || !failure.Failed:
 		case t.braked(i.Name):
 			conditions[n] = health.WasBraked
-		case i.Guard.WhenAllCritical == catalog.AnswerLastPassing:
-			if _, known := allCritical[i.Name]; !known {
-				allCritical[i.Name] = t.countHealthy(i.Name, 1) == 0
-			}
-			if allCritical[i.Name] {
-				conditions[n] = health.WasLastPassing
-			}
+		case i.Guard.WhenAllCritical == catalog.AnswerLastPassing && t.countHealthy(i.Name, 1) == 0:
+			conditions[n] = health.WasLastPassing
 		}
 	}
 	return conditions
@@ -303,7 +313,7 @@ func (s *Snapshot) HoldEffects(selection *catalog.Selection) (effects []catalog.
 			continue
 		}
 		entries := services[name]
-		effect := health.HoldEffect(slices.Collect(s.members(name, selection)), tablesOf(s).brake(name), settings)
+		effect := health.HoldEffect(slices.Collect(s.members(name, selection, tablesOf(s).node)), tablesOf(s).brake(name), settings)
 		effect.Service = entries[0].Instance.Name
 		for _, e := range entries {
 			if !s.hides(acl.Node, e.Node.Name) {

@@ -171,7 +171,7 @@ func applyCreateSession(t *tx, c *command.CreateSession) (command.Result, error)
 	case t.session(s.ID) != nil:
 		return command.Result{}, catalog.Errorf(catalog.Conflict, "there is a session with id %q already", s.ID)
 	}
-	for _, id := range slices.Concat(s.NodeChecks, s.ServiceChecks) {
+	for _, id := range checksNeededBy(&s) {
 		switch k := t.check(s.Node, id); {
 		case k == nil:
 			return command.Result{}, catalog.Errorf(catalog.NotFound, "Missing check '%s' registration", id)
@@ -245,10 +245,8 @@ func (t *tx) endSessionsOfFailed(c *catalog.Check) {
 
 // endSessionsWith ends the sessions that depend on a check.
 func (t *tx) endSessionsWith(c *catalog.Check) {
-	for _, s := range slices.Collect(t.sessions.rows(sessionsByNode, sessionsOn(c.Node))) {
-		if s.Needs(c.ID) {
-			t.endSession(s)
-		}
+	for _, need := range slices.Collect(t.sessionNeeds.rows(byID, needsOfCheck(c.Node, c.ID))) {
+		t.endSession(t.session(need.session))
 	}
 }
 

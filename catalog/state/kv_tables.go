@@ -88,10 +88,12 @@ func sessionsTable() descriptor {
 	return &tableDescriptor[catalog.Session]{
 		rowType: rowType[catalog.Session]{
 			kind: recordSession, name: "sessions", resources: sessionPrefix,
-			size:   sizeAsKey[catalog.Session],
-			writes: func(w *Writes) *[]Write[catalog.Session] { return &w.Sessions },
+			size:       sizeAsKey[catalog.Session],
+			writes:     func(w *Writes) *[]Write[catalog.Session] { return &w.Sessions },
+			afterWrite: afterSessionWrite,
 		},
-		field: func(t *tables) *table[catalog.Session] { return &t.sessions },
+		loaded: (*tables).deriveSessionNeeds,
+		field:  func(t *tables) *table[catalog.Session] { return &t.sessions },
 		indexes: []index[catalog.Session]{
 			{order: byName},
 			{order: func(a, b *catalog.Session) int { return cmp.Or(catalog.CompareFold(a.Node, b.Node), byName(a, b)) }},

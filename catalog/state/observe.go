@@ -230,27 +230,18 @@ func (t *tables) expectedObservers(c *catalog.Check) int {
 	default:
 		others, n = others-1, 1
 	}
-	for other := range t.nodes.rows(nodesObserving, nil) {
-		if others == 0 {
-			break
-		}
-		if !catalog.EqualFold(other.Name, c.Node) && t.alive(other.Name) {
-			others, n = others-1, n+1
-		}
+
+	available := t.liveObservers.len()
+	if t.observes(c.Node) {
+		available--
 	}
-	return n
+	return n + min(others, available)
 }
 
 // alive reports whether a node has an agent that has not failed.
 func (t *tables) alive(node string) bool {
 	health := t.check(node, catalog.SerfHealth)
 	return health != nil && health.Status != catalog.Critical
-}
-
-// observes reports whether a node's agent is alive and accepts checks of other nodes.
-func (t *tables) observes(node string) bool {
-	n := t.node(node)
-	return n != nil && n.Observes() > 0 && t.alive(node)
 }
 
 func observationAt(node, check, observer string) btree.Span[catalog.Observation] {

@@ -242,5 +242,6 @@ func (t *tx) failsFirstCheck(i *catalog.Instance, x Exclusion) bool {
 	if x.Kind != Failed && x.Kind != NodeFailed {
 		return false
 	}
-	return !health.HasPassed(t.checksFor(i), x.Kind == NodeFailed)
+	entry := (&Snapshot{rows: t.tables}).EntryOf(i)
+	return !health.HasPassed(entry.Checks, x.Kind == NodeFailed)
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"net/netip"
-	"strconv"
 	"strings"
 
 	"muster/catalog"
@@ -46,6 +45,7 @@ func nodesTable() descriptor {
 				}
 			},
 			beforeWrite: beforeNodeWrite,
+			afterWrite:  afterNodeWrite,
 			writes:      func(w *Writes) *[]Write[catalog.Node] { return &w.Nodes },
 		},
 		field: func(t *tables) *packedTable[catalog.Node] { return &t.nodes },
@@ -63,15 +63,14 @@ func nodesTable() descriptor {
 				includes: func(n *nodeRow) bool { return addressOf(address(n)).IsValid() },
 				address:  address,
 			},
-			{order: byName, includes: func(n *nodeRow) bool {
-				limit, err := strconv.Atoi(n.Key(packed.NodeObserves))
-				return err == nil && limit > 0
-			}},
+			{order: byName, includes: acceptsChecks},
 			taggedIndex(byName, address, nodeKey(packed.NodeIPv4)),
 			taggedIndex(byName, address, nodeKey(packed.NodeIPv6)),
 		},
 	}
 }
+
+func afterNodeWrite(t *tx, old, now *catalog.Node) { t.updateLiveObserver(cmp.Or(now, old).Name) }
 
 type instanceRow = packed.Row[catalog.Instance]
 
@@ -86,6 +85,7 @@ const (
 	instancesByIPv4       = 3 // tagged addresses
 	instancesByIPv6       = 4
 	instancesWithTagRules = 5 // in the primary order
+	instancesWithGuards   = 6 // in the primary order
 )
 
 func instancesTable() descriptor {
@@ -110,6 +110,7 @@ func instancesTable() descriptor {
 				}
 			},
 			beforeWrite: beforeInstanceWrite,
+			afterWrite:  afterInstanceWrite,
 			writes:      func(w *Writes) *[]Write[catalog.Instance] { return &w.Instances },
 		},
 		field: func(t *tables) *packedTable[catalog.Instance] { return &t.instances },
@@ -133,8 +134,14 @@ func instancesTable() descriptor {
 			taggedIndex(place, address, instanceKey(packed.InstanceIPv4)),
 			taggedIndex(place, address, instanceKey(packed.InstanceIPv6)),
 			{order: place, includes: func(i *instanceRow) bool { return packed.TagRulesOf(i) != nil }},
+			{order: place, includes: packed.IsGuarded},
 		},
 	}
+}
+
+func afterInstanceWrite(t *tx, old, now *catalog.Instance) {
+	i := cmp.Or(now, old)
+	t.recountAfterWrite(i.Node, i.ID)
 }
 
 type checkRow = packed.Row[catalog.Check]
@@ -143,6 +150,7 @@ type checkRow = packed.Row[catalog.Check]
 const (
 	checksByOwner  = 1
 	checksObserved = 2
+	checksByEffect = 3 // see deciding_checks.go
 )
 
 func checksTable() descriptor {
@@ -156,10 +164,12 @@ func checksTable() descriptor {
 				touch(watchChecksOf(c.Node, c.ServiceID))
 			},
 			beforeWrite: beforeCheckWrite,
+			afterWrite:  afterCheckWrite,
 			writes:      func(w *Writes) *[]Write[catalog.Check] { return &w.Checks },
 		},
 		field: func(t *tables) *packedTable[catalog.Check] { return &t.checks },
 		pack:  packed.PackCheck, unpack: packed.UnpackCheck,
+		loaded: (*tables).deriveLiveObservers,
 		indexes: []index[checkRow]{
 			{order: byNodeAndID[catalog.Check]},
 			{order: func(a, b *checkRow) int {
@@ -174,7 +184,23 @@ func checksTable() descriptor {
 				return strings.Compare(idA, idB)
 			}},
 			{order: byNodeAndID[catalog.Check], includes: func(c *checkRow) bool { return c.Extra() != nil }},
+			{order: byEffect, includes: func(c *checkRow) bool { return !packed.IsPlainlyPassing(c) }},
 		},
+	}
+}
+
+func afterCheckWrite(t *tx, old, now *catalog.Check) {
+	t.adjustEarlierChecks(old, -1)
+	t.adjustEarlierChecks(now, 1)
+
+	c := cmp.Or(now, old)
+	t.recountAfterWrite(c.Node, c.ServiceID)
+	if old != nil && old.ServiceID != c.ServiceID {
+		t.recountAfterWrite(old.Node, old.ServiceID)
+	}
+
+	if c.ID == catalog.SerfHealth {
+		t.updateLiveObserver(c.Node)
 	}
 }
 

@@ -111,13 +111,15 @@ func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (na
 			names = append(names, name)
 		}
 	}
+	scanned := map[string]bool{} // by node, because one entry may write thousands of its checks
 	for _, r := range rows {
 		if r.observed != "" {
 			continue
 		}
 		if r.id != "" {
 			note(r.node, r.id)
-		} else {
+		} else if !scanned[r.node] {
+			scanned[r.node] = true
 			for i := range tablesOf(s).instances.rows(byID, instancesOn(r.node)) {
 				if catalog.EqualFold(i.Name, service) {
 					note(i.Node, i.ID)

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/internal/packed"
 )
 
 func applyRegister(t *tx, c *command.Register) (command.Result, error) {
@@ -84,7 +85,7 @@ func validateCheck(c *command.Register, t *tx, check *catalog.Check) error {
 		return catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", check.ID, check.Status)
 	case check.ServiceID == "", c.Instance != nil && c.Instance.ID == check.ServiceID:
 		return nil
-	case t.instance(c.Node.Name, check.ServiceID) == nil:
+	case t.instanceRow(c.Node.Name, check.ServiceID) == nil:
 		return catalog.Errorf(catalog.NotFound, "check %q: node %q has no service with id %q", check.ID, c.Node.Name, check.ServiceID)
 	}
 	return nil
@@ -151,7 +152,7 @@ func (t *tx) refreshChecks(i *catalog.Instance) {
 
 // instanceLeftService records that a service lost an instance.
 func (t *tx) instanceLeftService(name string) {
-	for range t.instances.rows(instancesByService, instancesOf(name)) {
+	if t.instances.packed.first(instancesByService, instancesOf(name)) != nil {
 		t.touch(resService(name))
 		return
 	}
@@ -159,8 +160,10 @@ func (t *tx) instanceLeftService(name string) {
 }
 
 func (t *tx) putCheck(c *catalog.Check) {
-	if i := t.instance(c.Node, c.ServiceID); i != nil {
-		c.ServiceID, c.ServiceName, c.ServiceTags = i.ID, i.Name, i.Tags // shares their memory
+	if owner := t.instanceRow(c.Node, c.ServiceID); owner != nil {
+		c.ServiceID = owner.Key(packed.InstanceID) // shares its memory
+		c.ServiceName = owner.Key(packed.InstanceName)
+		c.ServiceTags = packed.TagsOf(owner)
 	} else {
 		c.ServiceID, c.ServiceName, c.ServiceTags = "", "", nil
 	}

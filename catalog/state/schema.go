@@ -34,7 +34,11 @@ type tables struct {
 	hosts        table[enrolment.Host]
 	methods      table[acl.StoredMethod]
 	bindingRules table[acl.BindingRule]
-	usages       table[dynamic.Usage] // derived from records, and not persisted
+
+	// These derive from other rows, and are not persisted.
+	usages        table[dynamic.Usage]
+	sessionNeeds  table[sessionNeed]
+	liveObservers table[liveObserver]
 
 	scalars
 }
@@ -149,7 +153,7 @@ func (s *descriptors) audienceOfResource(resource string) audience {
 
 // newTables returns empty tables.
 func newTables() *tables {
-	t := &tables{usages: newUsages()}
+	t := &tables{usages: newUsages(), sessionNeeds: newSessionNeeds(), liveObservers: newLiveObservers()}
 	for _, d := range schema.all {
 		d.create(t)
 	}

@@ -15,6 +15,7 @@ func laterWrites() []command.Command {
 	return []command.Command{
 		holdOn(catalog.Selection{Node: "n3"}),
 		&command.FireEvent{Name: "later"},
+		observerNode(9), session("later", func(s *catalog.Session) { s.NodeChecks = []string{catalog.SerfHealth} }),
 		aclPolicy(9, `acl = "read"`),
 		setMethod("later"), setRule("r9", "later"),
 		copyOfPolicy(2, 10, false),

@@ -158,6 +158,9 @@ func (t *tables) node(name string) *catalog.Node { return t.nodes.first(byID, no
 func (t *tables) instance(node, id string) *catalog.Instance {
 	return t.instances.first(byID, instanceOn(node, id))
 }
+func (t *tables) instanceRow(node, id string) *instanceRow {
+	return t.instances.packed.first(byID, instanceOn(node, id))
+}
 func (t *tables) check(node, id string) *catalog.Check {
 	return t.checks.first(byID, checkOn(node, id))
 }

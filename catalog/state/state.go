@@ -206,6 +206,7 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 		// Commands validate before they write, so a failed one leaves nothing to undo.
 		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
 		t.rulesLevel = 0
+		t.memo = entryMemo{}
 		out[i].Result, out[i].Err = runRecorded(s, t, &steps[i])
 		zones.afterEntry(t)
 		recordDigest(s, t.tables, step.Index, false)
@@ -238,6 +239,7 @@ func runRecorded(s *State, t *tx, entry *LogEntry) (command.Result, error) {
 func (t *tx) runEntry(c command.Command) (command.Result, error) {
 	res, err := t.run(c)
 	t.settleTags()
+	t.flushSums()
 	return res, err
 }
 

@@ -33,7 +33,7 @@ func (t *table[T]) typeOfRows() *rowType[T] { return t.rowType }
 // byID is the number of every table's primary index.
 const byID = 0
 
-const maxIndexes = 6
+const maxIndexes = 7
 
 // index is one order of a table's rows. A secondary index breaks ties by the primary key, so that each row has a unique
 // position. Names are compared ignoring case where DNS or Consul's clients do so.
@@ -97,12 +97,16 @@ type tx struct {
 	rulesLevel int                 // for the current entry; see Change
 	unsettled  []*catalog.Instance // of the current entry; see [tx.settleTags]
 	reselect   []RowRef            // see [tx.noteForHolds]
+	memo       entryMemo
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher
 	writes     *Writes   // of the current entry; nil without a [Recorder]
 	onEvent    EventFunc // may be nil
 	follower   bool      // see [NewFollower]
+
+	// pendingSums has the instances whose writes the sums still lack. For each, it has the version that they do count, or nil.
+	pendingSums map[RowRef]*catalog.Instance
 }
 
 // beginTx starts a batch on the current tables.
@@ -124,11 +128,13 @@ func put[T any](t *tx, in anyTable[T], row *T) {
 	}
 	old := in.put(t.batch, row)
 	r.noteWrite(t.writes, old, row)
+	if r.afterWrite != nil {
+		r.afterWrite(t, old, row)
+	}
 	if old != nil {
 		r.notify(t, old)
-		r.count(t.hasher, &t.sums, old, -1)
 	}
-	r.count(t.hasher, &t.sums, row, 1)
+	r.countWrite(t, old, row)
 	r.notify(t, row)
 }
 
@@ -140,7 +146,10 @@ func remove[T any](t *tx, from anyTable[T], row *T) {
 	}
 	if old := from.remove(t.batch, row); old != nil {
 		r.noteWrite(t.writes, old, nil)
-		r.count(t.hasher, &t.sums, old, -1)
+		if r.afterWrite != nil {
+			r.afterWrite(t, old, nil)
+		}
+		r.countWrite(t, old, nil)
 	}
 	r.notify(t, row)
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -36,7 +35,7 @@ func (t *tx) noteTagRules(i *catalog.Instance) {
 
 // noteTagRulesOn queues the instances of a node.
 func (t *tx) noteTagRulesOn(node string) {
-	if !t.follower {
+	if !t.follower && t.memo.firstTime(notingTagRules, node, "") {
 		t.unsettled = slices.AppendSeq(t.unsettled, t.instances.rows(instancesWithTagRules, instancesOn(node)))
 	}
 }
@@ -45,8 +44,15 @@ func (t *tx) noteTagRulesOn(node string) {
 func (t *tx) noteHealth(c *catalog.Check) {
 	if c.ServiceID == "" {
 		t.noteTagRulesOn(c.Node)
-	} else if !t.follower {
-		t.noteTagRules(t.instances.first(instancesWithTagRules, instanceOn(c.Node, c.ServiceID)))
+		return
+	}
+	if t.follower {
+		return
+	}
+
+	row := t.instances.packed.first(instancesWithTagRules, instanceOn(c.Node, c.ServiceID))
+	if row != nil && t.memo.firstTime(notingTagRules, c.Node, c.ServiceID) {
+		t.noteTagRules(packed.UnpackInstance(row))
 	}
 }
 
@@ -75,8 +81,8 @@ func (t *tx) settleTags() {
 		}
 	}
 	t.followHolds() // claims decide who is held, and that decides who is eligible
-	for _, role := range tags.Distinct(roles) {
-		t.settleRole(role)
+	for role, r := range t.rosters(roles) {
+		t.settleRole(r, role)
 	}
 	t.unsettled, t.reselect = nil, nil // with what the writes above have queued, which is settled
 }
@@ -102,12 +108,12 @@ func (t *tables) holdsLock(node, key string) bool {
 }
 
 // settleRole moves an exclusive tag if that needs no wait. It wakes the leader, which keeps the time of the other moves.
-func (t *tx) settleRole(role tags.Role) {
-	t.markEpoch(role)
+func (t *tx) settleRole(r *roster, role tags.Role) {
+	t.followEpoch(r, role)
 
-	contest := t.contest(role)
+	contest := r.contest(role)
 	if heir, wait := contest.Decide(t.level); wait == tags.AtOnce {
-		t.grant(contest, heir)
+		t.grantWithin(r, contest, heir)
 	}
 	if len(contest.Rivals) > 0 || t.level >= catalog.LevelBreaks { // the leader also times a break without rivals
 		t.notify(watchContests())
@@ -127,36 +133,25 @@ func applyGrantTag(t *tx, c *command.GrantTag) (command.Result, error) {
 	return command.Result{OK: true}, nil
 }
 
+// grant gives the tag of a contest to an heir.
 func (t *tx) grant(contest tags.Contest, heir *tags.Claimant) {
+	t.grantWithin(t.rosterOf(contest.Role), contest, heir)
+}
+
+// grantWithin is grant for a caller that has the roster already.
+func (t *tx) grantWithin(r *roster, contest tags.Contest, heir *tags.Claimant) {
 	if contest.Holder != nil {
-		t.putAndSendInstance(tags.Replaced(contest.Holder.Instance, contest.Tag))
+		t.putContender(r, tags.Replaced(contest.Holder.Instance, contest.Tag))
 	}
-	t.putAndSendInstance(tags.Granted(heir.Instance, contest.Tag, t.index, t.level))
-	t.markEpoch(contest.Role)
+	t.putContender(r, tags.Granted(heir.Instance, contest.Tag, t.index, t.level))
+	t.followEpoch(r, contest.Role)
 }
 
 // contends reports whether a rule claims an exclusive tag, or is that of a holder whose claim is broken.
 func contends(r catalog.TagRule) bool { return r.Exclusive && (r.ClaimIndex != 0 || r.HeldIndex != 0) }
 
-// contest collects the claims to a role.
-func (t *tables) contest(role tags.Role) tags.Contest {
-	contest := tags.Contest{Role: role}
-	survey := sync.OnceValue(func() health.Service { return t.surveyGuards(role.Service) })
-	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
-		if !contends((&catalog.Instance{TagRules: packed.TagRulesOf(row)}).TagRule(role.Tag)) {
-			continue
-		}
-		i := packed.UnpackInstance(row)
-		c := tags.NewClaimant(i, role.Tag, t.checksFor(i))
-		if c.Holds() {
-			contest.Holder = c
-			continue
-		}
-		c.Kept = i.Guard != nil && c.Status == catalog.Critical && survey().Decide(t.guardedHealthOf(i)).Kept()
-		contest.Rivals = append(contest.Rivals, c)
-	}
-	return contest
-}
+// contest collects the claims to a single role. For several, use [tables.rosters].
+func (t *tables) contest(role tags.Role) tags.Contest { return t.rosterOf(role).contest(role) }
 
 // surveyGuards returns what decides whether a guard keeps an instance of a service.
 func (t *tables) surveyGuards(service string) health.Service {
@@ -192,8 +187,8 @@ func (t *tables) contests() (contests []tags.Contest) {
 		roles = tags.AppendRoles(roles, i.Name, open)
 	}
 
-	for _, role := range tags.Distinct(roles) {
-		contests = append(contests, t.contest(role))
+	for role, r := range t.rosters(roles) {
+		contests = append(contests, r.contest(role))
 	}
 	return contests
 }
@@ -224,15 +219,6 @@ func (t *tables) healthOf(i *catalog.Instance) health.Instance {
 // guardedHealthOf is healthOf with the rows of the guard.
 func (t *tables) guardedHealthOf(i *catalog.Instance) health.Instance {
 	return health.Of(i, t.checksFor(i), t.transition(i.Node, i.ID))
-}
-
-// checksFor returns the checks of an instance's node, and then its own.
-func (t *tables) checksFor(i *catalog.Instance) []*catalog.Check {
-	checks := make([]*catalog.Check, 0, 4)
-	for _, owner := range [...]string{"", i.ID} {
-		checks = slices.AppendSeq(checks, t.checks.rows(checksByOwner, checksOf(i.Node, owner)))
-	}
-	return checks
 }
 
 // sizeOfInstance counts the tag rules too, which the hashed form lacks.

@@ -92,6 +92,7 @@ func (s *Snapshot) readTxn(c *command.Txn, what string, cost func(command.TxnRow
 // attempt runs part of a batch, and undoes its writes if it returns false. The part gets its own batch number, so it
 // modifies no earlier tree node.
 func (t *tx) attempt(part func() bool) bool {
+	t.flushSums()
 	saved, touched, done := *t.tables, len(t.touched), len(t.feed)
 	var writes Writes
 	if t.writes != nil {
@@ -103,6 +104,8 @@ func (t *tx) attempt(part func() bool) bool {
 		return true
 	}
 	*t.tables, t.touched, t.feed = saved, t.touched[:touched], t.feed[:done]
+	t.memo = entryMemo{}
+	t.pendingSums = nil
 	if t.writes != nil {
 		*t.writes = writes
 	}
@@ -113,15 +116,27 @@ func (t *tx) attempt(part func() bool) bool {
 // accepts.
 func runTxn(t *tx, c *command.Txn, keep func(command.TxnRow) bool) command.TxnResult {
 	var out command.TxnResult
+	offer := func(r command.TxnRow) {
+		if keep(r) {
+			out.Rows = append(out.Rows, r)
+		}
+	}
+
 	for i := range c.Ops {
+		// A tree may be far larger than what keep accepts, and each operation may name it again. So it is never collected.
+		if op := &c.Ops[i]; op.Action() == command.TxnGetKey && op.KV.Verb == "get-tree" {
+			for p := range t.keys.rows(byID, pairsBelow(string(op.KV.Key))) {
+				offer(command.TxnRow{KV: p})
+			}
+			continue
+		}
+
 		rows, err := runTxnOp(t, &c.Ops[i])
 		if err != nil {
 			out.Errors = append(out.Errors, command.TxnError{OpIndex: i, What: err.Error()})
 		}
 		for _, r := range rows {
-			if keep(r) {
-				out.Rows = append(out.Rows, r)
-			}
+			offer(r)
 		}
 	}
 	return out
@@ -164,13 +179,6 @@ func txnDeleteKey(t *tx, o *command.TxnOp) ([]command.TxnRow, error) {
 
 func txnGetKey(t *tx, o *command.TxnOp) ([]command.TxnRow, error) {
 	key := string(o.KV.Key)
-	if o.KV.Verb == "get-tree" {
-		var rows []command.TxnRow
-		for p := range t.keys.rows(byID, pairsBelow(key)) {
-			rows = append(rows, command.TxnRow{KV: p})
-		}
-		return rows, nil
-	}
 	p := t.pair(key)
 	switch {
 	case p != nil:
@@ -285,7 +293,7 @@ func txnWriteRow(t *tx, o *command.TxnOp) ([]command.TxnRow, error) {
 	return []command.TxnRow{row}, nil
 }
 
-// runTxnOp runs one operation and returns its rows.
+// runTxnOp runs one operation other than get-tree, and returns its rows.
 func runTxnOp(t *tx, o *command.TxnOp) ([]command.TxnRow, error) {
 	switch o.Action() {
 	case command.TxnSetKey:

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"muster/catalog"
+	"muster/catalog/internal/packed"
 	"muster/catalog/internal/rowjson"
 )
 
@@ -220,9 +221,13 @@ func resService(name string) string { return servicePrefix + catalog.Fold(name) 
 // touchNode records a change that affects all of a node's instances: its address, its meta or its own checks.
 func (t *tx) touchNode(node string) {
 	t.touch(resNode(node))
+	if !t.memo.firstTime(touchingServices, node, "") {
+		return
+	}
+
 	seen := map[string]bool{}
-	for i := range t.instances.rows(byID, instancesOn(node)) {
-		if r := resService(i.Name); !seen[r] {
+	for i := range t.instances.packed.rows(byID, instancesOn(node)) {
+		if r := resService(i.Key(packed.InstanceName)); !seen[r] {
 			seen[r] = true
 			t.touch(r)
 		}

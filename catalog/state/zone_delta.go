@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/dynamic"
 	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 )
 
 // zoneBefore remembers the DNS-relevant state of each row before a log entry writes it. Comparing afterwards shows
@@ -119,8 +120,12 @@ func (t *tx) noteService(name string) {
 }
 
 func (t *tx) noteInstancesOn(node string) {
-	for i := range t.instances.rows(byID, instancesOn(node)) {
-		t.noteInstance(i.Node, i.ID)
+	if !t.memo.firstTime(notingDNSViews, node, "") {
+		return
+	}
+
+	for i := range t.instances.packed.rows(byID, instancesOn(node)) {
+		t.noteInstance(node, i.Key(packed.InstanceID))
 	}
 }
 
@@ -138,7 +143,7 @@ func (t *tx) noteInstance(node, id string) {
 
 // dnsViewOf reads only committed rows and replicated settings, so that all servers move the serial at the same entries.
 // The guards' rows are left out: their writes mark the whole service.
-func (t *tables) dnsViewOf(node, id string) dnsView {
+func (t *tx) dnsViewOf(node, id string) dnsView {
 	i := t.instance(node, id)
 	if i == nil {
 		return dnsView{}

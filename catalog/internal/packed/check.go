@@ -47,6 +47,16 @@ func UnpackCheck(row *Row[catalog.Check]) *catalog.Check {
 	return c
 }
 
+// CheckModified returns a check's ModifyIndex. It allocates nothing.
+func CheckModified(row *Row[catalog.Check]) uint64 {
+	r := row.Read()
+	r.SkipTexts(11)      // Node to Notes
+	r.SkipTexts(r.Int()) // Name
+	r.SkipTexts(r.Int()) // Output
+	r.SkipTexts(r.Int()) // ServiceTags
+	return r.Uint()
+}
+
 // IsPlainlyPassing reports whether a check passes, and has no ID or condition that means more. It reads only the
 // start of the row.
 func IsPlainlyPassing(row *Row[catalog.Check]) bool {
