@@ -46,7 +46,7 @@ func playGeneratedLog(t *testing.T, seed int, applyOne func(*State, command.Comm
 	s := New()
 	apply(t, s, &command.SetLevel{Level: levels[seed%len(levels)], Lineage: catalog.Lineage{1}})
 
-	g := logGenerator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
+	g := logGenerator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), aboutBrakes: seed%3 == 1}
 	for n := range 400 {
 		if n%150 == 0 {
 			s = restoredFrom(t, s)
@@ -101,6 +101,8 @@ func applyAndDescribe(t *testing.T, s *State, c command.Command, to io.Writer) {
 type logGenerator struct {
 	*rand.Rand
 	rows *Snapshot
+	// aboutBrakes makes most commands fail, heal or hold guarded instances. Otherwise a brake is too rare to meet a hold.
+	aboutBrakes bool
 }
 
 func oneOf[T any](g logGenerator, choices ...T) T { return choices[g.IntN(len(choices))] }
@@ -136,6 +138,10 @@ func (g logGenerator) entry() command.Command {
 }
 
 func (g logGenerator) part() command.Command {
+	if g.aboutBrakes && g.IntN(12) > 0 {
+		return g.partAboutBrakes()
+	}
+
 	stored := g.storedCheck()
 	switch n := g.IntN(40); {
 	case n < 12:
@@ -166,6 +172,34 @@ func (g logGenerator) part() command.Command {
 		return &command.SetHold{Hold: catalog.Hold{Selection: g.selection()}, Force: !g.rarely()}
 	}
 	return &command.LiftHold{Selection: g.selection()}
+}
+
+func (g logGenerator) partAboutBrakes() command.Command {
+	r := &command.Register{Node: catalog.Node{Name: oneOf(g, "a", "b"), Address: "10.0.0.1"}, SkipNodeUpdate: true}
+	status := oneOf(g, catalog.Passing, catalog.Passing, catalog.Critical)
+
+	switch g.IntN(10) {
+	case 0, 1, 2:
+		for range 1 + g.IntN(3) {
+			r.Checks = append(r.Checks, &catalog.Check{ID: oneOf(g, "c0", "c1"), Status: oneOf(g, catalog.Passing, status)})
+		}
+	case 3, 4, 5:
+		id := g.instanceID()
+		guard := &catalog.Guard{BrakePercent: oneOf(g, 20, 60)}
+		if id < "3" {
+			guard = &catalog.Guard{BrakePercent: 30, WhenAllCritical: catalog.AnswerLastPassing}
+		}
+		r.Instance = &catalog.Instance{ID: id, Name: "db", Guard: guard, TagRules: []catalog.TagRule{{Tag: "cron", Exclusive: true}}}
+		r.Checks = []*catalog.Check{{ID: "c" + id + "0", ServiceID: id, Status: status}}
+	case 6:
+		stored := g.storedCheck()
+		return &command.Deregister{Node: stored.Node, CheckID: stored.ID}
+	case 7:
+		return &command.SetHold{Hold: catalog.Hold{Selection: g.selection()}, Force: !g.rarely()}
+	default:
+		return &command.LiftHold{Selection: g.selection()}
+	}
+	return r
 }
 
 func (g logGenerator) selection() catalog.Selection {
