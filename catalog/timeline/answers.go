@@ -22,18 +22,37 @@ type census []health.Group
 // failure quadratic.
 type censuses map[string]census
 
+// tally builds a census. Every instance may have another priority, so it finds their groups by a map.
+type tally struct {
+	groups    census
+	positions map[health.Instance]int
+}
+
+func newTally(from census) *tally {
+	t := &tally{groups: slices.Clone(from), positions: map[health.Instance]int{}}
+	for n, group := range from {
+		t.positions[group.Instance] = n
+	}
+	return t
+}
+
 // add counts an instance n more times, if it is registered.
-func (c *census) add(s subject, n int) {
+func (t *tally) add(s subject, n int) {
 	if s.node == nil {
 		return
 	}
+
 	is := s.health()
-	i := slices.IndexFunc(*c, func(k health.Group) bool { return k.Instance == is })
-	if i < 0 {
-		*c = append(*c, health.Group{Instance: is, Count: n})
-	} else if (*c)[i].Count += n; (*c)[i].Count == 0 {
-		*c = slices.Delete(*c, i, i+1)
+	if _, known := t.positions[is]; !known {
+		t.positions[is] = len(t.groups)
+		t.groups = append(t.groups, health.Group{Instance: is})
 	}
+	t.groups[t.positions[is]].Count += n
+}
+
+// census returns the groups that have instances. The tally must not be used afterwards.
+func (t *tally) census() census {
+	return slices.DeleteFunc(t.groups, func(group health.Group) bool { return group.Count == 0 })
 }
 
 // hasHealthy reports whether an instance is in the answers without the help of a guard.
@@ -75,7 +94,7 @@ func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[stri
 		}
 	}
 	for key, c := range services {
-		c.count(d.now, known[key])
+		c.count(d.hosts, known[key])
 		c.was, c.is = health.Survey(c.wasCounts, c.brake.Old.Holds(), was), health.Survey(c.isCounts, c.brake.New.Holds(), is)
 		if known[key] = c.isCounts; len(c.isCounts) == 0 {
 			delete(known, key)
@@ -85,22 +104,25 @@ func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[stri
 }
 
 // count sets the census before and after the entry. before is nil if it is not known.
-func (c *serviceChange) count(now *state.Snapshot, before census) {
+func (c *serviceChange) count(now *hosts, before census) {
 	moved := func(from census, sign int) census {
-		to := slices.Clone(from)
+		to := newTally(from)
 		for _, s := range c.steps {
 			to.add(s.now, sign)
 			to.add(s.was, -sign)
 		}
-		return to
+		return to.census()
 	}
 	if before != nil {
 		c.wasCounts, c.isCounts = before, moved(before, 1)
 		return
 	}
-	for _, e := range now.Entries(c.name) {
-		c.isCounts.add(subjectOf(now, e), 1)
+
+	all := newTally(nil)
+	for _, i := range now.rows.InstancesOf(c.name) {
+		all.add(now.subjectOf(i), 1)
 	}
+	c.isCounts = all.census()
 	c.wasCounts = moved(c.isCounts, -1)
 }
 
@@ -182,8 +204,8 @@ func (d *deriver) bystanders(c *serviceChange) {
 	for _, s := range c.steps {
 		written[refTo(s.instance().Node, s.instance().ID)] = true
 	}
-	for _, e := range d.now.Entries(c.name) {
-		if s := subjectOf(d.now, e); !written[refTo(e.Node.Name, e.Instance.ID)] && moves(health.Group{Instance: s.health()}) {
+	for _, i := range d.now.InstancesOf(c.name) {
+		if s := d.hosts.subjectOf(i); !written[refTo(i.Node, i.ID)] && moves(health.Group{Instance: s.health()}) {
 			d.instance(step{s, s}, c)
 		}
 	}

@@ -221,7 +221,13 @@ func (d *deriver) endedSessions(w *state.Writes) map[string]*api.HistoryCheck {
 		}
 		ended[s.Old.ID] = nil
 		// A critical serfHealth ends sessions only after a grace period, so any other check comes first.
+		seen := map[string]bool{} // a session may name a large check any number of times
 		for _, id := range slices.Concat(s.Old.ServiceChecks, s.Old.NodeChecks) {
+			if seen[id] {
+				continue
+			}
+			seen[id] = true
+
 			gone := removed[refTo(s.Old.Node, id)]
 			if c := cmp.Or(gone, d.now.Check(s.Old.Node, id)); c != nil && (gone != nil || health.Confirmed(c) && health.NodeCondition(c) != health.Unsynced) {
 				ended[s.Old.ID] = &api.HistoryCheck{Node: c.Node, CheckID: c.ID, Service: c.ServiceName, Removed: gone != nil}

@@ -28,16 +28,12 @@ type subject struct {
 	instance   *catalog.Instance
 	checks     []*catalog.Check
 	transition *catalog.HealthTransition
+	// nodeChecks has the IDs of all checks of the node, if checks has only some of those; see [subject.shared].
+	nodeChecks map[string]bool
 }
 
-func subjectIn(s *state.Snapshot, at ref) subject {
-	if at.id == "" {
-		return subject{node: s.Node(at.node), checks: s.ChecksOfInstance(at.node, "")}
-	}
-	if i := s.Instance(at.node, at.id); i != nil {
-		return subjectOf(s, s.EntryOf(i))
-	}
-	return subject{}
+func nodeIn(s *state.Snapshot, at ref) subject {
+	return subject{node: s.Node(at.node), checks: s.ChecksOfInstance(at.node, "")}
 }
 
 func subjectOf(s *state.Snapshot, e catalog.Entry) subject {
@@ -46,6 +42,10 @@ func subjectOf(s *state.Snapshot, e catalog.Entry) subject {
 		sub.transition = s.Transition(e.Node.Name, e.Instance.ID)
 	}
 	return sub
+}
+
+func (s subject) hasCheck(id string) bool {
+	return s.nodeChecks[id] || slices.ContainsFunc(s.checks, func(c *catalog.Check) bool { return c.ID == id })
 }
 
 // cause returns the check that decides the status, or nil if all pass.
@@ -140,10 +140,14 @@ type earlier struct {
 	instances   map[ref]*catalog.Instance
 	written     map[ref]bool             // checks by ID
 	checks      map[ref][]*catalog.Check // by owner; it has a key for each owner of a written check
+	hosts       map[ref]subject          // the nodes that instances have asked for, as [subject.shared] returns them
 }
 
 func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
-	b := &earlier{now, map[ref]*catalog.Node{}, map[ref]*catalog.HealthTransition{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
+	b := &earlier{
+		now: now, nodes: map[ref]*catalog.Node{}, transitions: map[ref]*catalog.HealthTransition{},
+		instances: map[ref]*catalog.Instance{}, written: map[ref]bool{}, checks: map[ref][]*catalog.Check{}, hosts: map[ref]subject{},
+	}
 	for _, n := range slices.Backward(w.Nodes) { // the first write of a row wins
 		b.nodes[refTo(rowOf(n).Name, "")] = n.Old
 	}
@@ -174,35 +178,50 @@ func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
 	return b
 }
 
-// subject returns what a subject was, given what it is.
-func (b *earlier) subject(at ref, now subject) subject {
-	host := ref{node: at.node}
-	was := subject{node: now.node, instance: now.instance, checks: slices.Clone(b.checks[host]), transition: now.transition}
-	if at.id != "" {
-		if i, written := b.instances[at]; written {
-			was.instance = i
-		}
-		if was.instance == nil {
-			return subject{}
-		}
-		was.checks = append(was.checks, b.checks[at]...)
-		if t, written := b.transitions[at]; written {
-			was.transition = t
-		}
-		if now.node == nil {
-			now = subjectIn(b.now, host)
-			was.node = now.node
-		}
-	}
-	if n, written := b.nodes[host]; written {
+// node returns what a node was, given what it is.
+func (b *earlier) node(at ref, now subject) subject {
+	was := subject{node: now.node, checks: b.checksOf(at, now)}
+	if n, written := b.nodes[at]; written {
 		was.node = n
 	}
-	for _, c := range now.checks {
-		if !b.written[ref{at.node, c.ID}] {
-			was.checks = append(was.checks, c)
-		}
+	return was
+}
+
+// instance returns what an instance was, given what it is.
+func (b *earlier) instance(at ref, now subject) subject {
+	i, written := b.instances[at]
+	if !written {
+		i = now.instance
+	}
+	if i == nil {
+		return subject{}
+	}
+
+	host := ref{node: at.node}
+	was, known := b.hosts[host]
+	if !known {
+		was = b.node(host, nodeIn(b.now, host)).shared()
+		b.hosts[host] = was
+	}
+
+	was.instance = i
+	was.checks = slices.Concat(was.checks, b.checksOf(at, now))
+	was.transition = now.transition
+	if t, written := b.transitions[at]; written {
+		was.transition = t
 	}
 	return was
+}
+
+// checksOf returns the checks that a node or an instance had itself.
+func (b *earlier) checksOf(at ref, now subject) []*catalog.Check {
+	checks := slices.Clone(b.checks[at])
+	for _, c := range now.checks {
+		if c.ServiceID == at.id && !b.written[ref{at.node, c.ID}] {
+			checks = append(checks, c)
+		}
+	}
+	return checks
 }
 
 func failed(t *catalog.HealthTransition) bool { return t != nil && t.Failed }
@@ -219,10 +238,14 @@ func (d *deriver) health(w *state.Writes, known censuses) {
 		return
 	}
 	before := rowsBefore(w, d.now)
+	d.hosts = newHosts(d.now)
 	var steps []step
 	for _, at := range d.nodes(before) {
-		now := subjectIn(d.now, at)
-		switch was := before.subject(at, now); {
+		var now subject
+		if i := d.now.Instance(at.node, at.id); i != nil {
+			now = d.hosts.subjectOf(i)
+		}
+		switch was := before.instance(at, now); {
 		case was.node == nil && now.node == nil:
 		case was.node != nil && now.node != nil && !catalog.EqualFold(was.instance.Name, now.instance.Name):
 			steps = append(steps, step{was: was}, step{now: now}) // its ID has moved to another service
@@ -249,7 +272,7 @@ func (d *deriver) nodes(before *earlier) (instances []ref) {
 	for _, at := range slices.Compact(touched) {
 		if at.id != "" {
 			instances = append(instances, at)
-		} else if now := subjectIn(d.now, at); d.node(before.subject(at, now), now) {
+		} else if now := nodeIn(d.now, at); d.node(before.node(at, now), now) {
 			for _, i := range d.now.InstancesOn(at.node) {
 				instances = append(instances, ref{at.node, i.ID})
 			}
@@ -357,7 +380,7 @@ func describeHealth(was, now subject) string {
 		return join("maintenance ended", describeCheck(now.cause()))
 	case now.cause() != nil:
 		return describeCheck(now.cause())
-	case !slices.ContainsFunc(now.checks, func(c *catalog.Check) bool { return c.ID == cause.ID }):
+	case !now.hasCheck(cause.ID):
 		return "no check fails"
 	case cause.ServiceID == "":
 		return fmt.Sprintf("node check %q passing", cause.ID)

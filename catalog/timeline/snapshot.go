@@ -77,7 +77,7 @@ func (d *deriver) netChanges(was *state.Snapshot, room int) {
 	}
 	d.holds(compareHolds(was, d.now))
 	for _, name := range inEither(was, d.now, nodeNames) {
-		d.node(subjectIn(was, refTo(name, "")), subjectIn(d.now, refTo(name, "")))
+		d.node(nodeIn(was, refTo(name, "")), nodeIn(d.now, refTo(name, "")))
 	}
 	if was.OnlyPassing() != d.now.OnlyPassing() {
 		d.onlyPassing()
@@ -126,10 +126,13 @@ func compareService(was, now *state.Snapshot, name string) *serviceChange {
 			c.steps = append(c.steps, step{now: subjectOf(now, e)})
 		}
 	}
+	before, after := newTally(nil), newTally(nil)
 	for _, s := range c.steps {
-		c.wasCounts.add(s.was, 1)
-		c.isCounts.add(s.now, 1)
+		before.add(s.was, 1)
+		after.add(s.now, 1)
 	}
+	c.wasCounts = before.census()
+	c.isCounts = after.census()
 	c.brake.Old, _ = was.WatchBrake(name)
 	c.brake.New, _ = now.WatchBrake(name)
 	c.was = health.Survey(c.wasCounts, c.brake.Old.Holds(), health.Settings{OnlyPassing: was.OnlyPassing()})

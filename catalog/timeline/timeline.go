@@ -244,6 +244,7 @@ type deriver struct {
 	time    time.Time
 	command command.Command // nil for a snapshot
 	author  []byte
+	hosts   *hosts // set by [deriver.health]
 
 	recordText func(*dynamic.Record) (rtype, data string)
 }
