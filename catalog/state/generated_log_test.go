@@ -26,7 +26,7 @@ func TestGeneratedLogsHaveTheReleasedEffects(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for seed, want := range strings.Fields(string(recorded))[:testsize.Pick(2, 6, 48)] {
+	for seed, want := range strings.Fields(string(recorded))[:testsize.Pick(2, 15, 48)] {
 		if got := sumOfGeneratedLog(t, seed); got != want {
 			t.Errorf("the effects of log %d have the checksum %s, but in 0.8.0 they had %s", seed, got, want)
 		}
