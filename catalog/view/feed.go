@@ -160,8 +160,8 @@ func (f *feed) sendChanges(list []*state.Change, head *state.Snapshot) error {
 	return encodeChanges(from, head.Index, list, f.out.sendFrames)
 }
 
-// initialFreshness returns when a new follower's rows were last current. That is unknown if they are older than the
-// change log.
+// initialFreshness returns the time for a greeting. It is when the source's rows were last current, so it holds only for
+// a follower that lacks no change; see [stream.status]. It is unknown for one that is older than the change log.
 func (f *feed) initialFreshness() time.Time {
 	if _, _, ok := f.src.State().Changes().Since(f.at); f.at > 0 && !ok {
 		return time.Now().Add(-unknownAge)

@@ -129,6 +129,7 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 	if m.ready && m.hasSerial {
 		s.view.serial.Store(serialKnown | uint64(m.serial))
 	}
+	isGreeting := !s.ready
 	s.ready = s.ready || m.ready
 	s.fieldLevel = min(m.fieldLevel, catalog.Level)
 	if !m.ready || !s.has {
@@ -154,7 +155,16 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 	if m.index < m.sent {
 		return s.checkStale()
 	}
-	s.view.confirm(current, m.leader)
+
+	// A greeting has the age of the server's own rows, and comes before the changes that the copy lacks. If that age
+	// counted, a client that returns from an outage would call its old rows current, in spite of MaxStale. Any later
+	// status has the age of the rows that were sent, so it counts even if the server has moved on.
+	if isGreeting && m.sent < m.index {
+		s.view.setLeader(m.leader)
+	} else {
+		s.view.confirm(current, m.leader)
+	}
+
 	if m.age > staleSource {
 		return s.checkStale()
 	}

@@ -209,6 +209,13 @@ func (v *View) disconnected() {
 	}
 }
 
+// setLeader records the leader that a server has named.
+func (v *View) setLeader(leader string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.sync.status.Leader = leader
+}
+
 // confirm records that the rows were current at a time.
 func (v *View) confirm(current time.Time, leader string) {
 	v.mu.Lock()
