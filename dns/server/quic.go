@@ -186,8 +186,7 @@ func (s *Server) serveStreams(c *clientConn, l *quicLink, conn *quic.Conn) {
 			break
 		}
 		if !s.enterStream(c) {
-			stream.CancelRead(doqExcessiveLoad)
-			stream.CancelWrite(doqExcessiveLoad)
+			s.shedStream(c, conn, stream)
 			continue
 		}
 		if !s.conns.begin(c) {
@@ -250,6 +249,20 @@ func (s *Server) serveStream(c *clientConn, conn *quic.Conn, stream *quic.Stream
 		_ = c.Close()
 	}
 	s.log.Debug("dns reply not sent", "client", c.client, "error", err)
+}
+
+// shedStream ends a stream for which there is no room, and leaves the connection open.
+//
+// It must not cancel the reading, because a client treats STOP_SENDING as fatal for its whole connection (RFC 9250
+// section 4.3.3). But a stream counts against the client's limit until it has been read, so the query is read and
+// dropped. The connection's next stream waits for that, since there is no room for another goroutine either.
+func (s *Server) shedStream(c *clientConn, conn *quic.Conn, stream *quic.Stream) {
+	stream.CancelWrite(doqExcessiveLoad)
+
+	_ = stream.SetReadDeadline(time.Now().Add(c.limits.Read)) // setting a deadline never fails
+	if _, err := readStream(stream); err != nil {
+		s.refuseStream(conn, stream, err)
+	}
 }
 
 // refuseStream handles a stream without a valid query. If the client cancelled it, only the stream ends; otherwise the

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -65,10 +66,12 @@ func TestQUICSharesItsStreams(t *testing.T) {
 			stalled = append(stalled, stall())
 		}
 
-		_, err := io.ReadAll(stall())
+		refused := stall()
+		_, err := io.ReadAll(refused)
 		if refusal, is := errors.AsType[*quic.StreamError](err); !is || refusal.ErrorCode != 4 {
 			t.Fatalf("one more stream ends with %v, want DOQ_EXCESSIVE_LOAD", err)
 		}
+		_ = refused.Close()
 
 		for _, stream := range stalled {
 			_ = stream.Close()
@@ -82,5 +85,43 @@ func TestQUICSharesItsStreams(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+// RFC 9250 section 4.3.3 tells a client that gets STOP_SENDING to close its connection, with all its other queries.
+func TestQUICShedsAStreamWithoutStopSending(t *testing.T) {
+	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), withOneConn)
+	conn := dialQUIC(t, s, cfg)
+
+	packed := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
+	packed[0], packed[1] = 0, 0 // the ID
+	query := framed(packed)
+
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
+	defer cancel()
+	beginQuery := func() *quic.Stream {
+		stream, err := conn.OpenStreamSync(ctx)
+		if err != nil {
+			t.Fatalf("the client gets no further stream: %v", err)
+		}
+		_ = stream.SetDeadline(time.Now().Add(testwait.Timeout))
+		_, _ = stream.Write(query[:1]) // later calls show any error
+		return stream
+	}
+	for range streamsOfOneConn {
+		beginQuery()
+	}
+
+	// These are more streams than a client may have at a time, so the server must also finish with each.
+	for range 2 * resolve.DefaultConfig().Limits.Pipeline {
+		stream := beginQuery()
+		if _, err := io.ReadAll(stream); err == nil {
+			t.Fatal("a stream without room is answered")
+		}
+
+		if _, err := stream.Write(query[1:]); err != nil {
+			t.Fatalf("the server has stopped the client's sending: %v", err)
+		}
+		_ = stream.Close()
 	}
 }
