@@ -37,6 +37,40 @@ func TestTheServersHearWhyATagCheckFails(t *testing.T) {
 	})
 }
 
+func TestAMissingTagCheckIsNoDenial(t *testing.T) {
+	s := open(t, "")
+	load(t, s, []catalog.ServiceDefinition{withSinglePrimary()})
+
+	// A program registers the service again, which keeps the file's rule. Then the file goes, and takes the check along.
+	must(t, s.Register(svc("a"), false))
+	load(t, s, nil)
+
+	rule := s.Instance("a").TagRule("primary")
+	if s.Check(primaryCheck) != nil || !rule.Failing || rule.Denies() {
+		t.Errorf("the rule is %+v, and must fail without counting as a replica's", rule)
+	}
+}
+
+func TestARuleThatCannotBeRemovedIsNoDenial(t *testing.T) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
+		b.setLevel(t, catalog.Level)
+		grant("web", writesWeb)
+		must(t, b.store.Register(withSinglePrimary(), false))
+		b.report(t, primaryCheck, catalog.Passing)
+
+		// The servers refuse the registration without the rule, so the node's token reports that the rule fails.
+		grant("web", "")
+		withoutRule := svc("a", ttl("c"))
+		withoutRule.Token = "web"
+		must(t, b.store.Register(withoutRule, true))
+		pause(soon)
+
+		if rule := b.state.Snapshot().Instance("n1", "a").TagRule("primary"); !rule.Failing || rule.Denies() {
+			t.Errorf("the catalog has %+v, which must fail without counting as a replica's", rule)
+		}
+	})
+}
+
 func TestSinglePrimaryBecomesActiveWithItsLevel(t *testing.T) {
 	followsState := func(c *Config, _ *SyncConfig, b *fixture) {
 		c.HasLevel = func(level int) bool { return b.state.Snapshot().Level() >= level }

@@ -35,6 +35,10 @@ func (e *edit) keepTagRules(def *catalog.ServiceDefinition, replaceChecks bool) 
 	return true
 }
 
+// reportWithoutCheck is the report for a rule whose check is missing. Without Down it would be a denial of the role, and a
+// former primary would count as a replica although nobody has asked it.
+func reportWithoutCheck() catalog.TagRule { return catalog.TagRule{Failing: true, Down: true} }
+
 // applyTagChecks copies the results of an instance's tag checks into its row. A missing check fails. The caller holds mu.
 func (s *Store) applyTagChecks(serviceID string) {
 	old := s.instances[serviceID]
@@ -45,11 +49,15 @@ func (s *Store) applyTagChecks(serviceID string) {
 	i.TagRules = slices.Clone(old.TagRules)
 	for n, def := range s.table.services[serviceID].def.TagRules {
 		st := s.states[catalog.TagCheckID(serviceID, def.Tag)]
-		if st != nil && st.row.ServiceID == serviceID {
-			i.TagRules[n] = withReport(i.TagRules[n], st.role.report(st.row.Status))
-		} else {
-			i.TagRules[n] = withReport(i.TagRules[n], catalog.TagRule{Failing: def.Check != nil})
+
+		var report catalog.TagRule
+		switch {
+		case st != nil && st.row.ServiceID == serviceID:
+			report = st.role.report(st.row.Status)
+		case def.Check != nil:
+			report = reportWithoutCheck()
 		}
+		i.TagRules[n] = withReport(i.TagRules[n], report)
 	}
 	if !slices.Equal(i.TagRules, old.TagRules) {
 		s.instances[serviceID] = &i
@@ -166,7 +174,7 @@ func (d *planner) tagFallback(want *catalog.Instance) []step {
 	for n, r := range row.TagRules {
 		now := want.TagRule(r.Tag)
 		if now.Tag == "" || now.Lock != r.Lock {
-			now = catalog.TagRule{Failing: true}
+			now = reportWithoutCheck()
 		}
 		row.TagRules[n] = withReport(r, now)
 	}
