@@ -11,7 +11,7 @@ type DatabaseCheck struct {
 	User         string `key:"user" json:",omitempty"`          // empty: Redis' default user
 	PasswordFile string `key:"password_file" json:",omitempty"` // read for each probe; empty: no password
 	Database     string `key:"database" json:",omitempty"`      // PostgreSQL only; empty: postgres
-	Role         string `key:"role" json:",omitempty"`          // RolePrimary or RoleReplica; empty: any
+	Role         string `key:"role" json:",omitempty"`          // one of the roles below; empty: any
 	TLS          bool   `key:"tls" json:",omitempty"`           // require TLS, with the check's tls_ keys
 
 	// Address is the service's host:port. [CheckDefinition.At] sets it.
@@ -22,6 +22,8 @@ type DatabaseCheck struct {
 const (
 	RolePrimary = "primary"
 	RoleReplica = "replica"
+	// RoleReplicating is a replica that receives changes and applies them. Only the check of a tag can ask for it.
+	RoleReplicating = "replicating"
 )
 
 // IsDatabase reports whether checks of this kind log in to a database.
@@ -30,18 +32,34 @@ func (k Kind) IsDatabase() bool { return k == KindPostgres || k == KindMySQL || 
 // Database returns the settings of a database check, or nil for other kinds.
 func (d *CheckDefinition) Database() *DatabaseCheck { return cmp.Or(d.Postgres, d.MySQL, d.Redis) }
 
+// AsksForRole reports whether this is a database check with the given role.
+func (d *CheckDefinition) AsksForRole(role string) bool {
+	settings := d.Database()
+	return settings != nil && settings.Role == role
+}
+
 func (d *CheckDefinition) databaseFields() []**DatabaseCheck {
 	return []**DatabaseCheck{&d.Postgres, &d.MySQL, &d.Redis}
 }
 
 func (d CheckDefinition) withDatabaseAt(address string) CheckDefinition {
+	return d.withDatabase(func(settings *DatabaseCheck) { settings.Address = address })
+}
+
+// withDefaultRole returns a database check that asks for a role, unless it already asks for one.
+func (d CheckDefinition) withDefaultRole(role string) CheckDefinition {
+	return d.withDatabase(func(settings *DatabaseCheck) { settings.Role = cmp.Or(settings.Role, role) })
+}
+
+// withDatabase returns the check with an edited copy of its database settings. Other kinds of checks stay as they are.
+func (d CheckDefinition) withDatabase(edit func(*DatabaseCheck)) CheckDefinition {
 	for _, field := range d.databaseFields() {
 		if *field == nil {
 			continue
 		}
 
 		settings := **field
-		settings.Address = address
+		edit(&settings)
 		*field = &settings
 	}
 	return d
@@ -65,8 +83,15 @@ func (d *CheckDefinition) validateDatabase(p *Problems, kind Kind) {
 	if db.Database != "" && kind != KindPostgres {
 		p.add(key+".database", "has no effect on a %s check; remove it", kind)
 	}
-	if db.Role != "" && db.Role != RolePrimary && db.Role != RoleReplica {
-		p.add(key+".role", "%q is not one of primary, replica", db.Role)
+
+	switch db.Role {
+	case "", RolePrimary, RoleReplica:
+	case RoleReplicating:
+		if !IsTagCheck(d.ID) { // an unhealthy replica could not succeed the primary
+			p.add(key+".role", `"replicating" works only in a tag rule; move it to the rule for the readers' tag, or write "replica"`)
+		}
+	default:
+		p.add(key+".role", "%q is not one of primary, replica, replicating", db.Role)
 	}
 
 	if d.hasTLSKey() && !db.TLS {

@@ -225,6 +225,9 @@ func (d *ServiceDefinition) tagChecks() (checks []CheckDefinition) {
 			if c.Name == "" {
 				c.Name = "Tag '" + r.Tag + "' check"
 			}
+			if r.HasSinglePrimary() { // without a role, the replicas would claim the tag too
+				c = c.withDefaultRole(RolePrimary)
+			}
 			checks = append(checks, c)
 		}
 	}
@@ -243,6 +246,7 @@ func (d *ServiceDefinition) validateTagRules(p *Problems) {
 		at := fmt.Sprintf("tag_rules[%d]", n)
 		p.addNested(at, r.validate())
 		p.addNested(at+".check", d.ValidateCheck(r.Check))
+		p.addNested(at+".check", d.validateReplicating(n))
 		switch {
 		case r.Tag == "":
 		case (&Instance{Tags: d.Tags}).HasTag(r.Tag):
@@ -251,6 +255,30 @@ func (d *ServiceDefinition) validateTagRules(p *Problems) {
 			p.add(at+".tag", "%q has an earlier rule", r.Tag)
 		}
 	}
+}
+
+// validateReplicating checks the rule at an index, if it asks for [RoleReplicating]. A replica loses such a tag only
+// while its primary is healthy, and the agent recognises the primary by the exclusive tag of another rule.
+func (d *ServiceDefinition) validateReplicating(index int) (p Problems) {
+	rule := d.TagRules[index]
+	if rule.Check == nil || !rule.Check.AsksForRole(RoleReplicating) {
+		return nil
+	}
+
+	field := rule.Check.Type() + ".role"
+	if rule.HasSinglePrimary() {
+		p.add(field, `"replicating" is for the readers' tag; in a rule with single_primary, write "primary"`)
+		return p
+	}
+
+	for n, other := range d.TagRules {
+		if n != index && other.Exclusive {
+			return nil
+		}
+	}
+	p.add(field, `"replicating" needs another rule in this service that names the primary, with "exclusive": true; `+
+		`add that rule, or write "replica"`)
+	return p
 }
 
 func (r *TagRuleDefinition) validate() Problems {
@@ -276,7 +304,10 @@ func (r *TagRuleDefinition) validate() Problems {
 		}
 		return p
 	}
-	p.addNested("check", r.Check.Validate(true))
+
+	bound := *r.Check
+	bound.ID = tagCheckPrefix // some settings are allowed only in the check of a tag
+	p.addNested("check", bound.Validate(true))
 	r.Check.requireInterval(&p, "check.interval", "the check of a tag")
 	for _, key := range r.Check.setKeys() {
 		if slices.Contains([]string{"id", "service_id", "token", "status", "observers", "deregister_critical_service_after"}, key) {

@@ -44,3 +44,27 @@ func TestValidateTagRules(t *testing.T) {
 		}
 	}
 }
+
+func TestASinglePrimaryRuleAsksForThePrimaryByDefault(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		singlePrimary *bool
+		role, want    string
+	}{
+		{"no role", new(true), "", RolePrimary},
+		{"a role stays", new(true), RoleReplica, RoleReplica},
+		{"equals", new(false), "", ""},
+		{"no key", nil, "", ""},
+	} {
+		check := &CheckDefinition{Redis: &DatabaseCheck{Role: c.role}}
+		rule := TagRuleDefinition{Tag: "primary", Exclusive: true, SinglePrimary: c.singlePrimary, Check: check}
+		service := ServiceDefinition{Name: "db", TagRules: []TagRuleDefinition{rule}}
+
+		if got := service.Normalize().Checks[0].Redis.Role; got != c.want {
+			t.Errorf("%s: the check asks for %q, want %q", c.name, got, c.want)
+		}
+		if check.Redis.Role != c.role {
+			t.Errorf("%s: the caller's definition was modified", c.name)
+		}
+	}
+}

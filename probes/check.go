@@ -60,6 +60,7 @@ type check struct {
 	slowness     slowness          // fast checks only
 	rateLimited  bool              // the last probe was; fast checks only
 	socket       targetSocket      // checks of tags only
+	detachment   detachment        // checks with the role "replicating" only
 	ttl          ttlState          // TTL checks only
 	next         atomic.Int64      // when the next probe is due, in Unix nanoseconds; 0 if unknown
 }
@@ -88,6 +89,11 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 // edited registration.
 func (c *check) replace(old *check) {
 	c.edited = true
+
+	old.mu.Lock()
+	c.detachment.outdated = old.detachment.outdated
+	old.mu.Unlock()
+
 	if was := old.current(); was.unconfirmed() && old.def.Kind() == c.def.Kind() && c.def.Kind().Probing() {
 		c.state = initialState(was.undamped, c.thresholds)
 		c.state.status, c.state.gapSince = catalog.Critical, was.gapSince

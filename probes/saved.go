@@ -35,12 +35,14 @@ type savedCheck struct {
 	Output    string         `json:",omitempty"` // of the last heartbeat; TTL checks only
 	Socket    socketID       `json:",omitempty"` // checks of tags only
 	Usual     time.Duration  `json:",omitempty"` // of a probe, roughly; fast checks only
+	Outdated  bool           `json:",omitempty"` // see [detachment]
 }
 
 func (p *savedCheck) equal(q *savedCheck) bool {
 	return p.Probe == q.Probe && p.Status == q.Status && p.Earned == q.Earned && p.Successes == q.Successes && p.Failures == q.Failures &&
 		p.Succeeded == q.Succeeded && slices.Equal(p.Turns, q.Turns) && slices.Equal(p.Gaps, q.Gaps) && p.GapSince.Equal(q.GapSince) &&
-		p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output && p.Socket == q.Socket && p.Usual == q.Usual
+		p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output && p.Socket == q.Socket && p.Usual == q.Usual &&
+		p.Outdated == q.Outdated
 }
 
 // savedHeartbeat holds the deadline of a TTL check. Its field names are JSON keys on disk.
@@ -60,6 +62,7 @@ func (c *check) restore(status catalog.Status) {
 	c.succeeded = p.Succeeded
 	c.ttl.output = p.Output
 	c.socket.id = p.Socket
+	c.detachment.outdated = p.Outdated
 	if p.Usual > 0 {
 		c.slowness.durations = []time.Duration{p.Usual}
 		c.slowness.wasSlow = true // the journal does not say, and a reboot must not make a slow instance sound
@@ -83,7 +86,7 @@ func (c *check) save() {
 		// Counts above the thresholds have no effect. Capping them avoids a write per probe.
 		Successes: min(v.successes, c.thresholds.successes), Failures: min(v.failures, max(c.thresholds.criticals, c.thresholds.warnings)),
 		Turns: v.flaps.transitions, Gaps: v.flaps.gaps, GapSince: v.gapSince, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
-		Socket: c.socket.id, Usual: c.slowness.roughlyUsual(),
+		Socket: c.socket.id, Usual: c.slowness.roughlyUsual(), Outdated: c.detachment.outdated,
 	}
 	if !p.equal(&c.saved) {
 		c.saved = p

@@ -50,8 +50,12 @@ func (*cannedConn) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
 
 // play returns the role, followed by the class and text of any error, and what the server has heard.
 func play(ask Ask, replies string) (outcome, heard string) {
+	return playAs(ask, Login{User: "muster", Password: password}, replies)
+}
+
+func playAs(ask Ask, l Login, replies string) (outcome, heard string) {
 	conn := &cannedConn{replies: iotest.OneByteReader(strings.NewReader(replies))} // a driver must not read ahead
-	outcome, err := ask(context.Background(), conn, Login{User: "muster", Password: password})
+	outcome, err := ask(context.Background(), conn, l)
 	if err != nil {
 		classes := map[Failure]string{
 			Silent: "silent", Unfit: "unfit", TurnedAway: "away", BrokenHandshake: "broken", CannotSave: " cannot save",
@@ -128,7 +132,7 @@ var postgresCases = replyCases{
 	"pooler, no backend":  {postgresRefuses("08P01", "server login has been failing"), "unfit"},
 	"wants the clear one": {postgresSays(&pgproto3.AuthenticationCleartextPassword{}), "away: the server asks for the password"},
 	"hangs up":            {"", "silent: failed to receive message"},
-	"a huge length":       {"E\x7f\xff\xff\xff", "silent"},
+	"a huge length":       {"E\x00\xff\xff\xff", "silent"},
 	"a huge count":        {"v\x00\x00\x00\x0c\x00\x00\x00\x00\x7f\xff\xff\xff", "silent"},
 }
 
@@ -186,8 +190,11 @@ func TestReplies(t *testing.T) {
 func TestMySQLAsksForInnoDBsVariableUnlessTheServerLacksIt(t *testing.T) {
 	_, heard := play(AskMySQL, mysqlCases["primary, no InnoDB"].replies)
 
-	got := regexp.MustCompile(`@@global\.\w+|INTO`).FindAllString(heard, -1)
-	want := []string{"@@global.read_only", "@@global.innodb_read_only", "INTO", "@@global.read_only", "INTO"}
+	got := regexp.MustCompile(`@@global\.\w+|INTO|FROM`).FindAllString(heard, -1)
+	want := []string{ // MariaDB has deprecated INTO after FROM
+		"INTO", "FROM", "@@global.read_only", "@@global.innodb_read_only",
+		"INTO", "FROM", "@@global.read_only",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the statements have %q, want %q", got, want)
 	}

@@ -47,21 +47,33 @@ func AskPostgres(ctx context.Context, conn net.Conn, l Login) (role string, err 
 	defer session.Close(ctx)
 
 	// The login also tells the role, but a pooler answers that by itself.
-	results, err := session.Exec(ctx, "SELECT pg_catalog.pg_is_in_recovery()").ReadAll()
+	inRecovery, err := askPostgresFlag(ctx, session, "SELECT pg_catalog.pg_is_in_recovery()")
 	if err != nil {
-		return "", postgresError(err)
+		return "", err
+	}
+	if !inRecovery {
+		return catalog.RolePrimary, nil
+	}
+	return postgresRoleInRecovery(ctx, session, l)
+}
+
+// askPostgresFlag asks a question whose answer is one boolean.
+func askPostgresFlag(ctx context.Context, session *pgconn.PgConn, question string) (bool, error) {
+	results, err := session.Exec(ctx, question).ReadAll()
+	if err != nil {
+		return false, postgresError(err)
 	}
 	if len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != 1 {
-		return "", errNoRole
+		return false, errNoRole
 	}
 
 	switch string(results[0].Rows[0][0]) {
 	case "f":
-		return catalog.RolePrimary, nil
+		return false, nil
 	case "t":
-		return catalog.RoleReplica, nil
+		return true, nil
 	}
-	return "", errNoRole
+	return false, errNoRole
 }
 
 func postgresConfig(conn net.Conn, l Login) *pgconn.Config {
@@ -71,7 +83,7 @@ func postgresConfig(conn net.Conn, l Login) *pgconn.Config {
 	cfg.Database = cmp.Or(l.Database, "postgres")
 
 	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
-	cfg.DialFunc = dialOnce(limited(conn))
+	cfg.DialFunc = dialOnce(WithReader(conn, newForkErrorReader(limited(conn))))
 	cfg.MaxProtocolMessageBodyLen = maxReply
 
 	cfg.TLSConfig = l.TLS
@@ -85,6 +97,9 @@ var errCleartext = &Error{TurnedAway, errors.New(
 	"the server asks for the password in clear text; use scram-sha-256 in pg_hba.conf, or verified TLS")}
 
 func postgresError(err error) error {
+	if errors.Is(err, errCannotFork) {
+		return errCannotFork
+	}
 	if reply, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return &Error{postgresFailure(reply), reply}
 	}

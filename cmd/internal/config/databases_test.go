@@ -63,3 +63,46 @@ func TestChecksThatFollowTheirService(t *testing.T) {
 		}
 	}
 }
+
+func TestWhereReplicatingIsAllowed(t *testing.T) {
+	const (
+		check   = `"check": {"interval": "1s", "redis": {"role": "replicating"}}`
+		readers = `{"tag": "replica", ` + check + `}`
+		writers = `{"tag": "primary", "exclusive": true, "lock": "db"}`
+		service = `"service": {"name": "db", "port": 1, `
+	)
+
+	for name, c := range map[string]struct{ file, want string }{
+		"beside a rule for the primary": {service + `"tag_rules": [` + writers + `, ` + readers + `]}`, ""},
+		"without such a rule": {
+			service + `"tag_rules": [` + readers + `]}`,
+			`service.tag_rules[0].check.redis.role: "replicating" needs another rule`,
+		},
+		"its own rule is the only exclusive one": {
+			service + `"tag_rules": [{"tag": "replica", "exclusive": true, ` + check + `}]}`,
+			`service.tag_rules[0].check.redis.role: "replicating" needs another rule`,
+		},
+		"in a rule with single_primary": {
+			service + `"tag_rules": [` + writers + `, {"tag": "w", "exclusive": true, "single_primary": true, ` + check + `}]}`,
+			`service.tag_rules[1].check.redis.role: "replicating" is for the readers' tag`,
+		},
+		"in a health check": {
+			service + check + `, "tag_rules": [` + writers + `]}`,
+			`service.check.redis.role: "replicating" works only in a tag rule`,
+		},
+		"in a check outside its service": {
+			`"check": {"id": "c", "service_id": "db", "redis": {"role": "replicating"}}`,
+			`check.redis.role: "replicating" works only in a tag rule`,
+		},
+	} {
+		file := filepath.Join(t.TempDir(), "db.json")
+		if err := os.WriteFile(file, []byte("{"+c.file+"}"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		_, problems := Validate([]string{file})
+		if got := fmt.Sprint(problems); (len(problems) == 0) != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %q", name, got, c.want)
+		}
+	}
+}
