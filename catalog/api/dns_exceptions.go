@@ -40,6 +40,8 @@ type TagClaim struct {
 	Service, Tag string
 	Node, ID     string
 	Standing     ClaimStanding
+	// Force says whether force-primary would give the tag to an instance that is kept out. It is empty for the others.
+	Force ForceVerdict `json:",omitempty"`
 }
 
 // ClaimStanding says what has become of a claim.
@@ -50,4 +52,15 @@ const (
 	ClaimHolder  ClaimStanding = "holder"   // the instance has the tag
 	ClaimRival   ClaimStanding = "rival"    // the instance is healthy, but another has the tag
 	ClaimKeptOut ClaimStanding = "kept-out" // single_primary ignores the claim, because the instance may lack writes
+)
+
+// ForceVerdict says whether the servers would accept force-primary for an instance, or why not.
+type ForceVerdict string
+
+// The verdicts on force-primary.
+const (
+	ForceAllowed       ForceVerdict = "allowed"
+	ForceHealthyHolder ForceVerdict = "healthy-holder" // a healthy instance has the tag
+	ForceMaintenance   ForceVerdict = "maintenance"    // the instance is in maintenance
+	ForceUnfit         ForceVerdict = "unfit"          // the instance is not healthy, or its agent does not report
 )

@@ -80,22 +80,25 @@ func (t *tables) refuseForce(heir *tags.Claimant, tag string) error {
 		return catalog.Errorf(catalog.Invalid, "%s on %s has no rule with single_primary for the tag %q", i.ID, i.Node, tag)
 	}
 
+	var service []*tags.Claimant
 	for other := range t.instances.rows(instancesByService, instancesOf(i.Name)) {
-		isHeir := other.ID == i.ID && other.Node == i.Node
-		if !isHeir && other.HasTag(tag) && t.healthOf(other).Status.Healthy() {
-			return catalog.Errorf(catalog.Conflict,
-				"%s on %s is healthy and has the tag %q. Demote or stop that database first", other.ID, other.Node, tag)
+		if other.HasTag(tag) {
+			service = append(service, tags.NewClaimant(other, tag, t.checksFor(other)))
 		}
 	}
 
-	switch {
-	case !heir.Claims():
+	obstacle, holder := tags.ObstacleToForce(heir, tag, service)
+	switch obstacle {
+	case tags.HealthyHolder:
+		return catalog.Errorf(catalog.Conflict,
+			"%s on %s is healthy and has the tag %q. Demote or stop that database first", holder.Instance.ID, holder.Instance.Node, tag)
+	case tags.NoClaim:
 		return catalog.Errorf(catalog.Conflict,
 			"%s on %s does not claim the tag %q, because the tag's check does not pass. Start or promote the database first",
 			i.ID, i.Node, tag)
-	case heir.Status == catalog.Maintenance:
+	case tags.InMaintenance:
 		return catalog.Errorf(catalog.Conflict, "%s on %s is in maintenance. End the maintenance first", i.ID, i.Node)
-	case !heir.Fit():
+	case tags.Unfit:
 		return catalog.Errorf(catalog.Conflict,
 			"%s on %s is not healthy, or its agent does not report to the servers. muster why shows the reason", i.ID, i.Node)
 	}
@@ -105,4 +108,18 @@ func (t *tables) refuseForce(heir *tags.Claimant, tag string) error {
 // SinglePrimaryGaps returns the roles for which only some instances have single_primary. It ignores ACLs.
 func (s *Snapshot) SinglePrimaryGaps() []tags.Gap {
 	return tags.Gaps(slices.Collect(tablesOf(s).instances.rows(instancesWithTagRules, nil)))
+}
+
+// HasSinglePrimary reports whether any instance has a rule with single_primary. It ignores ACLs.
+func (s *Snapshot) HasSinglePrimary() bool { return tablesOf(s).hasSinglePrimary() }
+
+func (t *tables) hasSinglePrimary() bool {
+	for row := range t.instances.packed.rows(instancesWithTagRules, nil) {
+		for _, rule := range packed.TagRulesOf(row) {
+			if rule.SinglePrimary {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -120,6 +120,7 @@ func TestForcePrimary(t *testing.T) {
 		{"the instance has the tag already", "|; force", "b", "", "b/a"},
 
 		{"the primary is healthy", "|; force; b crashes", "a", "db on b is healthy and has the tag", ""},
+		{"it only warns", "b warns; |; force", "a", "db on b is healthy and has the tag", "b/a"},
 		{"it is only cut off", "b is cut off; |; force", "a", "db on b is healthy and has the tag", "b/a"},
 		{"the instance is a replica", "b crashes; |; force", "c", "does not claim the tag", ""},
 		{"it is in maintenance", "b crashes; a enters maintenance; |; force; a ends maintenance", "a", "is in maintenance", ""},
@@ -145,6 +146,9 @@ func TestForcePrimary(t *testing.T) {
 				} else if !result.OK {
 					refusal = "not OK"
 				}
+			case "b warns":
+				warning := &catalog.Check{ID: "up", ServiceID: "db", Status: catalog.Warning}
+				apply(t, s, &command.Register{Node: catalog.Node{Name: "b", Address: "10.0.0.1"}, Checks: []*catalog.Check{warning}})
 			default:
 				agents.play(t, step)
 			}

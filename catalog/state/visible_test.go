@@ -106,6 +106,7 @@ var unfiltered = map[string][]string{
 	"is for the agent's own registrations, and on no route":                       {"Inherited"},
 	"is for metrics, whose route asks for a permission":                           {"TagConflicts", "SinglePrimaryGaps"},
 	"is for the leader's clock of tags":                                           {"Contests"},
+	"is for the agent's start, and on no route":                                   {"HasSinglePrimary"},
 	"is for metrics, which count what the caller may not read, and hide its name": {"Census", "RoleCensus"},
 	"refuses a filtered snapshot":                                                 {"ChangedInstances", "ChangedOn"},
 	"orders rows that the caller has":                                             {"Arrange", "Near", "NearNode", "WatchNear"},

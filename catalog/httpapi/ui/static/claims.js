@@ -11,12 +11,18 @@ import { quoted } from "./maintenance.js";
  * @property {string} Node
  * @property {string} ID
  * @property {"holder" | "rival" | "kept-out"} Standing
+ * @property {"allowed" | "healthy-holder" | "maintenance" | "unfit"} [Force] whether force-primary would work, if it is kept out
  * @property {Claim} [holder] missing if nobody has the tag, or the token may not read the holder
  * @property {boolean} vacant no healthy instance has the tag
  */
 
 const maxListed = 5;
 const verbs = { holder: "holds", rival: "also claims", "kept-out": "kept out of" };
+const insteadOfForce = {
+  "healthy-holder": "Stop it, or rebuild it as a replica.",
+  maintenance: "While it is in maintenance, it cannot get the tag even by force.",
+  unfit: "Until it is healthy and its agent reports to the servers, it cannot get the tag even by force.",
+};
 
 /** @param {Claim} claim */
 function nameOf({ Service, Node, ID }) {
@@ -29,7 +35,7 @@ function nameOf({ Service, Node, ID }) {
  * @param {Claim} claim
  * @returns {(string | HTMLElement)[]}
  */
-function reasonOf({ Tag, ID, Standing, holder, vacant }) {
+function reasonOf({ Tag, ID, Standing, Force, holder, vacant }) {
   if (Standing === "holder") {
     return [vacant ? `has the tag "${Tag}", but is not healthy.` : `has the tag "${Tag}", and keeps it while it is healthy and claims it.`];
   }
@@ -39,7 +45,7 @@ function reasonOf({ Tag, ID, Standing, holder, vacant }) {
 
   const cause = `claims the tag "${Tag}", but single_primary keeps it out. `
     + "It has not been a replica since the tag was last granted, so it may lack writes. ";
-  if (!vacant) return [cause, "Stop it, or rebuild it as a replica."];
+  if (Force !== "allowed") return [cause, insteadOfForce[Force]];
 
   const command = h("code", null, `muster services force-primary -id ${quoted(ID)}`);
   return [cause, "If the primary is gone for good, run this on the instance's host: ", command];

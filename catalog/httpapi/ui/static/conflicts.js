@@ -15,11 +15,14 @@ const newTags = /^now \S+, tags (.+)$/;
 /**
  * @param {Event} event
  * @param {RegExp} pattern
- * @returns {string[]} what the pattern captures in each part of the event that it matches
+ * @returns {string[]} what the pattern captures in each part of the event that it matches, folded like the tags of Claims
  */
 function captures({ Detail = "" }, pattern) {
-  return Detail.split("; ").flatMap((part) => pattern.exec(part)?.[1] ?? []);
+  return Detail.split("; ").flatMap((part) => pattern.exec(part)?.[1] ?? []).map(fold);
 }
+
+// fold lowers only ASCII letters, as the agent does when it compares tags.
+function fold(tag) { return tag.replace(/[A-Z]/g, (letter) => letter.toLowerCase()); }
 
 /**
  * startsConflict reports whether an instance begins to claim a tag that it does not get.

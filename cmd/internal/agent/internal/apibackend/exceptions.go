@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/state"
 	"muster/catalog/tags"
@@ -50,7 +49,7 @@ func tagExceptions(snap *state.Snapshot) []api.TagException {
 	for _, role := range snap.RoleCensus() {
 		if role.Occupancy == tags.Vacant {
 			why := fmt.Sprintf("no healthy instance has the tag %q", role.Tag)
-			if hasKeptOut(snap, role.Role) {
+			if slices.ContainsFunc(standingsIn(snap, role.Role), tags.Standing.CanForce) {
 				why += ", and single_primary keeps out an instance that may lack writes. " +
 					"If the primary is gone for good, run muster services force-primary on that instance's host"
 			}
@@ -58,16 +57,9 @@ func tagExceptions(snap *state.Snapshot) []api.TagException {
 		}
 	}
 
-	for _, c := range snap.TagConflicts() {
+	for _, c := range tagConflicts(snap) {
 		why := fmt.Sprintf("several instances claim the tag %q", c.Tag)
-		out = append(out, api.TagException{Service: c.Holder.Name, Tag: c.Tag, Why: why})
+		out = append(out, api.TagException{Service: c.Service, Tag: c.Tag, Why: why})
 	}
 	return slices.Compact(out) // each rival is a conflict of its own
-}
-
-// hasKeptOut reports whether a healthy instance claims a role, but is behind.
-func hasKeptOut(snap *state.Snapshot, role tags.Role) bool {
-	return slices.ContainsFunc(snap.Entries(role.Service), func(e catalog.Entry) bool {
-		return e.Instance.TagRule(role.Tag).KeptOut() && e.Status().Healthy()
-	})
 }

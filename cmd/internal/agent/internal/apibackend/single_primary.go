@@ -105,11 +105,18 @@ func (rp *Reporter) addSinglePrimaries(out stats.Values) {
 }
 
 // describeKeptOut explains why the claim of an instance does not count, and what the operator can do.
-func describeKeptOut(i *catalog.Instance, rule catalog.TagRule, hasHealthyHolder bool) string {
+func describeKeptOut(s tags.Standing) string {
+	i := s.Instance
 	text := fmt.Sprintf("%s on %s may lack writes, because it has not been a replica since %s on %s got the tag %q. ",
-		i.ID, i.Node, rule.Epoch.ID, rule.Epoch.Node, rule.Tag)
-	if hasHealthyHolder {
+		i.ID, i.Node, s.Rule.Epoch.ID, s.Rule.Epoch.Node, s.Rule.Tag)
+
+	switch s.Obstacle {
+	case tags.HealthyHolder:
 		return text + "Stop it, or rebuild it as a replica"
+	case tags.InMaintenance:
+		return text + "While it is in maintenance, it cannot get the tag even by force"
+	case tags.Unfit, tags.NoClaim:
+		return text + "Until it is healthy and its agent reports to the servers, it cannot get the tag even by force"
 	}
 
 	// Operators paste the command into a shell, and a registration may have any ID.

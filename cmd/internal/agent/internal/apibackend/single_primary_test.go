@@ -2,12 +2,17 @@ package apibackend
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
+	"muster/catalog/tags"
+	"muster/dns/resolve"
 )
 
 func singlePrimary() *catalog.Instance {
@@ -15,13 +20,17 @@ func singlePrimary() *catalog.Instance {
 }
 
 func applyAll(t *testing.T, commands ...command.Command) *state.Snapshot {
+	return stateAfter(t, commands...).Snapshot()
+}
+
+func stateAfter(t *testing.T, commands ...command.Command) *state.State {
 	s := state.New()
 	for n, c := range commands {
 		if _, err := s.Apply(uint64(n+1), c); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return s.Snapshot()
+	return s
 }
 
 func registerOn(node string, i *catalog.Instance) command.Command {
@@ -66,21 +75,66 @@ func TestAVacantTagPointsToForcePrimary(t *testing.T) {
 	}
 }
 
-func TestDescribeKeptOut(t *testing.T) {
-	rule := catalog.TagRule{Tag: "primary", Epoch: catalog.Epoch{Node: "db2", ID: "db"}}
+func TestWhyPrintsNoCommandWithAnUnsafeID(t *testing.T) {
+	keptOut := tags.NewClaimant(&catalog.Instance{ID: "db; reboot", Node: "db1"}, "primary", nil)
+
+	got := describeKeptOut(tags.Standing{Claimant: keptOut, Place: tags.KeptOut})
+	if want := "run this on db1: muster services force-primary -id ID"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, want it to end with %q", got, want)
+	}
+}
+
+// The instance on a is the holder, and that on b is kept out. Each case gives their nodes some checks.
+func TestForcePrimaryIsOfferedOnlyWhereTheServersAcceptIt(t *testing.T) {
+	warns := &catalog.Check{ID: "up", Status: catalog.Warning}
+	fails := &catalog.Check{ID: "up", Status: catalog.Critical}
+	drained := &catalog.Check{ID: catalog.NodeMaintenance, Status: catalog.Critical}
+	const offer = "run this on b: muster services force-primary -id db"
 
 	for _, c := range []struct {
-		id               string
-		hasHealthyHolder bool
-		wantEnd          string
+		name     string
+		onA, onB *catalog.Check
+		verdict  api.ForceVerdict
+		advice   string
 	}{
-		{"db", true, `since db on db2 got the tag "primary". Stop it, or rebuild it as a replica`},
-		{"db", false, "run this on db1: muster services force-primary -id db"},
-		{"db; reboot", false, "muster services force-primary -id ID"},
+		{"the holder is healthy", nil, nil, api.ForceHealthyHolder, `since db on a got the tag "primary". Stop it, or rebuild it`},
+		{"it only warns", warns, nil, api.ForceHealthyHolder, "Stop it, or rebuild it"},
+		{"it has failed", fails, nil, api.ForceAllowed, offer},
+		{"it is in maintenance", drained, nil, api.ForceAllowed, offer},
+		{"the other one is in maintenance", fails, drained, api.ForceMaintenance, "While it is in maintenance"},
+		{"its agent does not report", fails, health.NodeCheck("b", health.Announcing), api.ForceUnfit, "its agent reports"},
 	} {
-		got := describeKeptOut(&catalog.Instance{ID: c.id, Node: "db1"}, rule, c.hasHealthyHolder)
-		if !strings.HasSuffix(got, c.wantEnd) {
-			t.Errorf("got %q, want it to end with %q", got, c.wantEnd)
+		commands := []command.Command{
+			&command.SetLevel{Level: catalog.Level}, registerOn("a", singlePrimary()), registerOn("b", singlePrimary()),
+		}
+		for node, check := range map[string]*catalog.Check{"a": c.onA, "b": c.onB} {
+			if check != nil {
+				commands = append(commands, &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.1"}, Checks: []*catalog.Check{check}})
+			}
+		}
+		s := stateAfter(t, commands...)
+		snap := s.Snapshot()
+
+		claims := contestedClaims(snap)
+		if got := claims[len(claims)-1]; got.Standing != api.ClaimKeptOut || got.Force != c.verdict {
+			t.Errorf("%s: the UI gets %+v, want %q", c.name, got, c.verdict)
+		}
+
+		var considered []*resolve.Considered
+		for _, e := range snap.Entries("db") {
+			considered = append(considered, &resolve.Considered{Instance: e.Instance, Checks: e.Checks})
+		}
+		standing := consideredStandings(considered)[claimOf(considered[1].Instance, "", "primary")]
+		if got := describeKeptOut(standing); !strings.Contains(got, c.advice) {
+			t.Errorf("%s: why says %q, want %q", c.name, got, c.advice)
+		}
+
+		_, err := s.Apply(s.Applied()+1, &command.ForcePrimary{Node: "b", ID: "db", Tag: "primary", ServiceIndex: snap.ServiceIndex("db").Index})
+		if (err == nil) != (c.verdict == api.ForceAllowed) {
+			t.Errorf("%s: the verdict is %q, but the servers reply with %v", c.name, c.verdict, err)
+		}
+		if got := fmt.Sprint(tagExceptions(snap)); err != nil && strings.Contains(got, "force-primary") {
+			t.Errorf("%s: the exceptions offer a command that fails: %s", c.name, got)
 		}
 	}
 }

@@ -17,10 +17,17 @@ import (
 )
 
 func tagConflicts(snap *state.Snapshot) (out []metrics.TagConflict) {
-	for _, c := range snap.TagConflicts() {
-		out = append(out, metrics.TagConflict{
-			Service: c.Holder.Name, Tag: c.Tag, Holder: c.Holder.Node + "/" + c.Holder.ID, Rival: c.Rival.Node + "/" + c.Rival.ID,
-		})
+	for _, role := range contestedRoles(snap) {
+		for _, s := range role.standings {
+			if !s.InConflict() {
+				continue
+			}
+
+			holder, rival := s.Holder.Instance, s.Instance
+			out = append(out, metrics.TagConflict{
+				Service: holder.Name, Tag: role.Tag, Holder: holder.Node + "/" + holder.ID, Rival: rival.Node + "/" + rival.ID,
+			})
+		}
 	}
 	return out
 }
@@ -29,18 +36,20 @@ func tagConflicts(snap *state.Snapshot) (out []metrics.TagConflict) {
 // which exclusive tags have rivals. It names no key, because the caller needs no permission for keys.
 func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 	asked := append(strings.Split(s.Tag, "."), s.Tag)
+	standings := consideredStandings(s.Considered)
 	for n, c := range s.Considered {
 		if c.Instance == nil {
 			continue
 		}
 		for _, r := range c.Instance.TagRules {
-			holder := holderOf(s, c, r.Tag)
-			if holder != nil && holder.HasTag(r.Tag) && c.Instance.AwaitsTag(r) && c.Status.Healthy() {
-				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
+			standing := standings[claimOf(c.Instance, c.Datacenter, r.Tag)]
+			if standing.InConflict() {
+				holder := standing.Holder.Instance
+				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too",
+					holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
-
-			if r.KeptOut() && c.Status != catalog.Critical { // the claim of a dead host is outdated
-				out.KeptOut = append(out.KeptOut, describeKeptOut(c.Instance, r, hasHealthyHolder(s, c, r.Tag)))
+			if standing.Place == tags.KeptOut {
+				out.KeptOut = append(out.KeptOut, describeKeptOut(standing))
 			}
 
 			isAsked := slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) })
@@ -54,7 +63,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 				out.Considered[n].TagChecks = append(out.Considered[n].TagChecks, explained)
 			}
 			if isAsked && c.Verdict == resolve.LacksTag && !c.Instance.HasTag(r.Tag) {
-				out.Considered[n].Why += whyUntagged(c, r, holder, check.Status == string(catalog.Passing))
+				out.Considered[n].Why += whyUntagged(c, standing, check.Status == string(catalog.Passing))
 			}
 		}
 	}
@@ -76,23 +85,56 @@ func holdsRole(c *resolve.Considered, tag string) bool {
 	return c.Instance != nil && c.Instance.TagRule(tag).Exclusive && tags.NewClaimant(c.Instance, tag, nil).Holds()
 }
 
-// holderOf returns the holder of an exclusive tag in the service and datacenter of another, or nil.
-func holderOf(s *resolve.Step, other *resolve.Considered, tag string) *catalog.Instance {
-	for _, c := range s.Considered {
-		if holdsRole(c, tag) && c.Datacenter == other.Datacenter && catalog.EqualFold(c.Instance.Name, other.Instance.Name) {
-			return c.Instance
-		}
-	}
-	return nil
+// claimKey names the rule of one instance.
+type claimKey struct {
+	instance        *catalog.Instance
+	datacenter, tag string
 }
 
-// hasHealthyHolder reports whether a healthy instance has an exclusive tag in the service and datacenter of another.
-func hasHealthyHolder(s *resolve.Step, other *resolve.Considered, tag string) bool {
-	holder := holderOf(s, other, tag)
-	if holder == nil || !holder.HasTag(tag) {
-		return false
+func claimOf(i *catalog.Instance, datacenter, tag string) claimKey {
+	return claimKey{instance: i, datacenter: datacenter, tag: catalog.Fold(tag)}
+}
+
+// consideredStandings returns a standing for each rule of the instances that a name has considered.
+func consideredStandings(considered []*resolve.Considered) map[claimKey]tags.Standing {
+	type serviceKey struct{ datacenter, name string }
+	services := map[serviceKey][]*resolve.Considered{}
+	for _, c := range considered {
+		if c.Instance != nil {
+			key := serviceKey{c.Datacenter, catalog.Fold(c.Instance.Name)}
+			services[key] = append(services[key], c)
+		}
 	}
-	return slices.ContainsFunc(s.Considered, func(c *resolve.Considered) bool { return c.Instance == holder && c.Status.Healthy() })
+
+	standings := map[claimKey]tags.Standing{}
+	for key, members := range services {
+		for _, tag := range ruleTags(members) {
+			var service []*tags.Claimant
+			for _, c := range members {
+				if c.Instance.HasTagRule(tag) || c.Instance.HasTag(tag) {
+					service = append(service, tags.NewClaimant(c.Instance, tag, c.Checks))
+				}
+			}
+
+			for _, s := range tags.Standings(tag, service) {
+				standings[claimOf(s.Instance, key.datacenter, tag)] = s
+			}
+		}
+	}
+	return standings
+}
+
+// ruleTags returns the folded tags for which any of the instances has a rule.
+func ruleTags(instances []*resolve.Considered) []string {
+	var all []string
+	for _, c := range instances {
+		for _, r := range c.Instance.TagRules {
+			all = append(all, catalog.Fold(r.Tag))
+		}
+	}
+
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // holdersByDatacenter describes each asked tag that is exclusive, and has holders from several datacenters in the answer.
@@ -130,8 +172,9 @@ func (x *Explainer) tagCheck(s *resolve.Step, c *resolve.Considered, r catalog.T
 	}, true
 }
 
-// whyUntagged continues the text of [resolve.LacksTag]. holder may be nil.
-func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Instance, passesHere bool) string {
+// whyUntagged continues the text of [resolve.LacksTag].
+func whyUntagged(c *resolve.Considered, s tags.Standing, passesHere bool) string {
+	r := s.Rule
 	maintenance := slices.IndexFunc(c.Checks, (*catalog.Check).IsMaintenance)
 	switch {
 	case r.Failing && passesHere:
@@ -144,16 +187,16 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 		return ": its node does not hold the tag's lock"
 	case slices.ContainsFunc(c.Checks, health.FromOverlay):
 		return "" // the evidence says why
-	case r.Behind && c.Status != catalog.Critical: // this comes before the holder, whose row keeps the tag when its host dies
+	case s.Place == tags.KeptOut: // this comes before the holder, whose row keeps the tag when its host dies
 		return ": it claims it, but single_primary keeps it out"
-	case holder != nil && holder.HasTag(r.Tag):
-		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
+	case s.Holder != nil && s.Holder.Instance.HasTag(r.Tag):
+		return fmt.Sprintf(": it claims it, but %s on %s has it", s.Holder.Instance.ID, s.Holder.Instance.Node)
 	case maintenance >= 0:
 		return fmt.Sprintf(": it claims it, but is in maintenance: %s", catalog.FirstLine(c.Checks[maintenance].Notes))
-	case !tags.NewClaimant(c.Instance, r.Tag, c.Checks).Fit():
+	case !s.Fit():
 		return ": it claims it, but is not healthy, or its agent cannot reach a server"
-	case holder != nil:
-		return fmt.Sprintf(": it claims it, and waits whether %s on %s claims it again", holder.ID, holder.Node)
+	case s.Holder != nil:
+		return fmt.Sprintf(": it claims it, and waits whether %s on %s claims it again", s.Holder.Instance.ID, s.Holder.Instance.Node)
 	}
 	return ": it claims it, and the servers have not granted it"
 }

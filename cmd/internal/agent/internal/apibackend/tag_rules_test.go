@@ -4,8 +4,19 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/tags"
 	"muster/dns/resolve"
 )
+
+// standingOf returns the standing of an instance with a rule. holder may be nil.
+func standingOf(c *resolve.Considered, rule catalog.TagRule, holder *catalog.Instance) tags.Standing {
+	s := tags.Standing{Claimant: tags.NewClaimant(c.Instance, rule.Tag, c.Checks)}
+	s.Rule = rule
+	if holder != nil {
+		s.Holder = tags.NewClaimant(holder, rule.Tag, nil)
+	}
+	return s
+}
 
 func TestWhyUntagged(t *testing.T) {
 	failing, claimed := catalog.TagRule{Failing: true}, catalog.TagRule{ClaimIndex: 7}
@@ -23,7 +34,7 @@ func TestWhyUntagged(t *testing.T) {
 		{claimed, []*catalog.Check{critical}, true, ": it claims it, but is not healthy, or its agent cannot reach a server"},
 	} {
 		considered := &resolve.Considered{Instance: &catalog.Instance{ID: "db"}, Checks: c.checks}
-		if got := whyUntagged(considered, c.rule, nil, c.passesHere); got != c.want {
+		if got := whyUntagged(considered, standingOf(considered, c.rule, nil), c.passesHere); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
@@ -35,7 +46,7 @@ func TestWhyTellsADeadPrimaryFromAReplica(t *testing.T) {
 		catalog.Critical: ": the tag's check does not pass, and the instance is not healthy",
 	} {
 		considered := &resolve.Considered{Instance: &catalog.Instance{ID: "db"}, Status: status}
-		if got := whyUntagged(considered, catalog.TagRule{Failing: true}, nil, false); got != want {
+		if got := whyUntagged(considered, standingOf(considered, catalog.TagRule{Failing: true}, nil), false); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -50,7 +61,7 @@ func TestWhyARivalWaits(t *testing.T) {
 		": it claims it, but db on a has it":                        {ID: "db", Node: "a", Tags: []string{"primary"}},
 		": it claims it, and waits whether db on a claims it again": {ID: "db", Node: "a"},
 	} {
-		if got := whyUntagged(rival, rule, holder, true); got != want {
+		if got := whyUntagged(rival, standingOf(rival, rule, holder), true); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -69,7 +80,7 @@ func TestEachDatacenterHasItsHolder(t *testing.T) {
 	if got := holdersByDatacenter(s, []string{"primary", "primary"}); len(got) != 1 || got[0] != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := holderOf(s, rival, "primary"); got.Node != "b" {
+	if got := consideredStandings(s.Considered)[claimOf(rival.Instance, "dc2", "primary")].Holder.Instance; got.Node != "b" {
 		t.Errorf("the rival in dc2 waits for %s", got.Node)
 	}
 	s.Considered = s.Considered[1:]
