@@ -95,6 +95,8 @@ func (a *Agent) Start() error {
 	if a.dns != nil {
 		a.role.startDNS()
 	}
+	a.awaitCatalogAfterBoot()
+	close(a.mayServe)
 	a.logDNSAddrs()
 	a.cfgFiles.Started()
 	if arrival := config.NewArrival(a.config()); arrival != nil {
@@ -271,6 +273,7 @@ func (a *Agent) serveDNS(ctx context.Context) {
 	for began := time.Now(); !a.node.Ready() && time.Since(began) < loadTimeout && ctx.Err() == nil; {
 		_ = wait.Sleep(ctx, 5*time.Millisecond)
 	}
+	<-a.mayServe
 	a.dns.Start()
 }
 

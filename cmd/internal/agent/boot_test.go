@@ -1,0 +1,140 @@
+package agent
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"muster/catalog/pkg/checkedjson"
+)
+
+const (
+	singlePrimaryFile = `{"service": {"name": "db", "address": "192.0.2.1",
+		"tag_rules": [{"tag": "primary", "exclusive": true, "single_primary": true, "check": {"ttl": "1h"}}]}}`
+	exclusiveTagFile = `{"service": {"name": "db", "address": "192.0.2.1",
+		"tag_rules": [{"tag": "primary", "exclusive": true, "check": {"ttl": "1h"}}]}}`
+)
+
+func runInVirtualTime(t *testing.T, name string, test func(t *virtualT)) {
+	t.Run(name, func(t *testing.T) { inVirtualTime(t, test) })
+}
+
+// startDatabaseCluster starts three servers, the client c1, and the client db1, whose instance has the tag primary.
+func startDatabaseCluster(t *virtualT, file string) *testCluster {
+	c := startCluster(t, 3, 1)
+	c.leader().awaitLatestLevel()
+
+	db := c.start(setup{name: "db1", client: true, dataDir: t.TempDir(), files: map[string]string{"db.json": file}})
+	db.mustPut("/v1/agent/check/pass/_service_tag:db:primary", "")
+	c.everywhere("the primary has its name", "primary.db.service.consul", "192.0.2.1")
+	c.awaitEqualCatalogs()
+	return c
+}
+
+func (a *testAgent) stop() {
+	a.t.Helper()
+	if err := a.Close(); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// bootHost makes the next start of a stopped agent the first one after a boot.
+func bootHost(a *testAgent) error {
+	return checkedjson.Write(bootRecordPath(a.dataDir), bootRecord{Epoch: "an earlier boot"})
+}
+
+// firstAnswer starts a stopped agent again. It returns the reply to a query that was sent before Start.
+func firstAnswer(t *virtualT, stopped *testAgent) (started *testAgent, answer string, took time.Duration) {
+	again := stopped.setup
+	again.after = stopped
+	a, err := again.make(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	began := time.Now()
+	answered := make(chan struct{})
+	go func() {
+		defer close(answered)
+		answer = a.lookup("primary.db.service.consul")
+		took = time.Since(began)
+	}()
+
+	if err := a.Start(); err != nil {
+		t.Fatal(err)
+	}
+	<-answered
+	return a, answer, took
+}
+
+func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
+	// The query goes to the first host of each rack.
+	for name, rack := range map[string][]string{"a client": {"c1"}, "a server": {"s1"}, "a client and its server": {"c1", "s1"}} {
+		runInVirtualTime(t, name, func(t *virtualT) {
+			c := startDatabaseCluster(t, singlePrimaryFile)
+			for _, host := range rack {
+				c.by[host].stop()
+				if err := bootHost(c.by[host]); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			c.by["db1"].mustPut("/v1/agent/check/fail/_service_tag:db:primary", "")
+			c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
+
+			// The rack's uplink comes up last.
+			t.split(rack...)
+			time.AfterFunc(time.Second, t.heal)
+			for _, host := range rack[1:] {
+				go firstAnswer(t, c.by[host])
+			}
+
+			if _, answer, took := firstAnswer(t, c.by[rack[0]]); answer != "" || took >= maxBootWait {
+				t.Errorf("the first answer is %q, after %v", answer, took)
+			}
+			time.Sleep(maxBootWait)
+		})
+	}
+}
+
+func TestWhoWaitsWithoutServers(t *testing.T) {
+	restart := func(*testAgent) error { return nil }
+	upgrade := func(a *testAgent) error { return os.Remove(bootRecordPath(a.dataDir)) }
+	damage := func(a *testAgent) error { return os.WriteFile(bootRecordPath(a.dataDir), []byte("\x00\x00"), 0o600) }
+
+	for _, row := range []struct {
+		name, file string
+		event      func(*testAgent) error
+		waits      bool
+	}{
+		{"a boot", singlePrimaryFile, bootHost, true},
+		{"a damaged record", singlePrimaryFile, damage, true},
+		{"a restart", singlePrimaryFile, restart, false},
+		{"an upgrade from a release without the record", singlePrimaryFile, upgrade, false},
+		{"a boot without single_primary", exclusiveTagFile, bootHost, false},
+	} {
+		runInVirtualTime(t, row.name, func(t *virtualT) {
+			a := startDatabaseCluster(t, row.file).by["c1"]
+			a.stop()
+			if err := row.event(a); err != nil {
+				t.Fatal(err)
+			}
+			t.split("c1")
+
+			// The second start is a mere restart in any case.
+			for _, waits := range []bool{row.waits, false} {
+				earliest, latest := time.Duration(0), time.Second
+				if waits {
+					earliest, latest = maxBootWait, maxBootWait+100*time.Millisecond
+				}
+
+				started, answer, took := firstAnswer(t, a)
+				if answer != "192.0.2.1" || took < earliest || took > latest {
+					t.Errorf("got %q after %v, want the saved answer after %v to %v", answer, took, earliest, latest)
+				}
+				a = started
+				a.stop()
+			}
+		})
+	}
+}
