@@ -7,37 +7,7 @@ setup "$@"
 read -ra products <<<"${PRODUCTS:-postgres mariadb redis}"
 . "$repo/contrib/test/databases/rig.sh"
 
-primary() { query server primary.db.service; }
-replicas() { query server replica.db.service; }
 why_on() { at "$1" why primary.db.service.consul; }
-
-# force_on HOST runs the command of the guide, with the host's own token.
-force_on() {
-  local words
-  read -ra words < <(block_with "$repo/contrib/docs/use/primaries.md" sh force-primary | sed 's/sudo muster //')
-  as_host "$1" "${words[@]}"
-}
-
-file_with_readers() { guide json '"tag": "replica"' | sed "s/postgres/$kind/; s/5432/$port/"; }
-
-# The writer looks the name up for each write, and notes where each one went.
-write_forever() {
-  local address
-  until [ -e finished ]; do
-    address=$(primary 2>/dev/null) || address=''
-    if [ -n "$address" ] && write_to "$address" "at $address" 2>/dev/null; then echo "$address" >>writes; fi
-    sleep 0.1
-  done
-}
-writes_to() { matches -cxF "${ip[$1]}" writes; }
-has_more_writes() { [ "$(writes_to "$1")" -gt "$2" ]; }
-await_write() { await 30 "the writer reaches $1" has_more_writes "$1" "$(writes_to "$1")"; }
-
-# The name is empty for longer than a rival would wait.
-stays_empty() {
-  is '' primary
-  stays 7 '' primary
-}
 
 step "$product: three servers, a primary and its replica"
 for host in server2 server3; do
@@ -47,15 +17,14 @@ for host in server2 server3; do
 done
 is 'server server2 server3' voters at server
 create_primary a
+allow_replicating
 create_replica b
-for host in a b; do add_client $host < <(file_with_readers); done
+for host in a b; do add_client $host < <(guide_file_with_readers); done
 is "${ip[a]}" primary
 is "${ip[b]}" replicas
 stays 3 "${ip[b]}" replicas # its first answer may have come before its health check had passed, and would not count
 
-touch writes
-write_forever &
-writer=$!
+start_writer
 await_write a
 
 step 'the primary crashes, and the replica is promoted'
@@ -72,10 +41,21 @@ await_match 30 'why says what to do' '*Kept out:*db on a may lack writes*rebuild
 is '' replicas
 refused 'db on b is healthy and has the tag' force_on a
 
+step 'its service file is removed and restored, while a registration keeps the rules without their checks'
+api a /v1/agent/service/register -X PUT -d "{\"Name\": \"db\", \"Port\": $port}"
+change_services a <<<'{}'
+await_match 30 'the servers hear that the check is gone' "*db*a*the tag's check does not pass*" why_on server
+change_services a < <(guide_file_with_readers)
+await_match 30 'it is still kept out' '*Kept out:*db on a may lack writes*' why_on server
+
 step 'the agent of the new primary stops'
 stop "${pid[b]}"
 stays_empty
 await_match 30 'why names the way out' '*run this on a: muster services force-primary -id db*' why_on server
+at a maint -enable -service db >/dev/null
+await_match 30 'why does not offer it during maintenance' '*Kept out:*While it is in maintenance*' why_on server
+refused 'is in maintenance' force_on a
+at a maint -disable -service db >/dev/null
 start_client b
 await_write b
 
@@ -91,7 +71,7 @@ refused 'the tag has not moved' force_on a
 change_services b <<<'{}'
 kill -CONT "${pid[server]}" "${pid[server2]}" "${pid[server3]}"
 stays_empty
-change_services b < <(file_with_readers)
+change_services b < <(guide_file_with_readers)
 await_write b
 
 step 'the new primary crashes'
@@ -108,6 +88,5 @@ start_as_primary b
 await_match 30 'the replaced primary is kept out' '*Kept out:*db on b may lack writes*' why_on server
 is "${ip[a]}" primary
 
-touch finished
-wait $writer
+stop_writer
 echo "$product passed (${SECONDS}s)"

@@ -9,12 +9,14 @@ if [ "$product" = mariadb ]; then
   client=mariadb daemon=/usr/sbin/mariadbd
   options+=(--innodb-log-file-size=8M)
   initialize() { as_nobody mariadb-install-db "$@" --skip-test-db; }
-  follow="CHANGE MASTER TO master_host = '${ip[a]}', master_user = 'app', master_use_gtid = slave_pos"
+  follow="CHANGE MASTER TO master_host = '${ip[a]}', master_user = 'app', master_use_gtid = slave_pos, master_connect_retry = 1"
 else
   client=$tmp/conda/bin/mysql daemon=$tmp/conda/bin/mysqld
   options+=(--innodb-redo-log-capacity=8M --mysqlx=off)
   initialize() { as_nobody "$daemon" "$@" --initialize-insecure; }
-  follow="CHANGE REPLICATION SOURCE TO source_host = '${ip[a]}', source_user = 'app', source_ssl = 1"
+  follow="CHANGE REPLICATION SOURCE TO source_host = '${ip[a]}', source_user = 'app', source_ssl = 1,
+    source_connect_retry = 1, source_retry_count = 1000"
+  needed_grant=$(guide_grant MySQL)
 fi
 
 sql() { "$client" --no-defaults -S "/run/db-$1/socket" -u root -Ne "$2"; }
@@ -49,6 +51,10 @@ create_replica() {
 start_as_primary() { read_only=off start_database "$1"; }
 
 promote() { sql "$1" "STOP REPLICA; RESET REPLICA ALL; $(guide sql read_only)"; }
+stop_replication() { sql "$1" 'STOP REPLICA SQL_THREAD'; }
+resume_replication() { sql "$1" 'START REPLICA'; }
+run_long_transaction() { sql "$1" "CREATE TABLE app.big (n INT); BEGIN; INSERT INTO app.big VALUES (1); DO SLEEP($2); COMMIT"; }
+
 set_password() { sql a "ALTER USER muster IDENTIFIED BY '$1'"; }
 refuse_check() { sql "$1" 'ALTER USER muster ACCOUNT LOCK'; }
 

@@ -4,6 +4,7 @@
 kind=postgres port=5432 tls_port=5432
 is_full='SQLSTATE 53300' no_access='permission denied'
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
+needed_grant=$(guide_grant PostgreSQL)
 
 sql() { "$programs/psql" -XqAt -h "/run/db-$1" -U admin postgres -c "$2"; }
 is_up() { sql "$1" 'SELECT 1'; }
@@ -31,6 +32,10 @@ create_replica() {
 }
 
 promote() { sql "$1" 'SELECT pg_promote()' >/dev/null; }
+stop_replication() { sql "$1" 'SELECT pg_wal_replay_pause()' >/dev/null; }
+resume_replication() { sql "$1" 'SELECT pg_wal_replay_resume()' >/dev/null; }
+run_long_transaction() { sql "$1" "BEGIN; CREATE TABLE big AS SELECT generate_series(1, 100000); SELECT pg_sleep($2); COMMIT"; }
+
 set_password() { sql a "ALTER ROLE muster PASSWORD '$1'"; }
 refuse_check() { sql "$1" 'ALTER ROLE muster NOLOGIN'; }
 
@@ -41,3 +46,4 @@ read_as_check() { PGPASSWORD=$password "$programs/psql" -X -h "$1" -U muster pos
 open_session() { PGAPPNAME=idle "$programs/psql" -X -h "/run/db-$1" -U admin postgres <&8 & }
 count_sessions() { sql "$1" "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'idle'"; }
 limit_sessions() { :; } # only a restart changes it
+limit_processes() { as_nobody prlimit --pid "${database[$1]}" "--nproc=$2:"; }

@@ -35,6 +35,15 @@ promote() {
   tell "$1" replicaof no one >/dev/null
   tell "$1" config rewrite >/dev/null
 }
+
+# Redis cannot pause its replication, so the replica gets a wrong password and loses its link.
+stop_replication() {
+  tell "$1" config set masterauth wrong >/dev/null
+  tell "$1" client kill type master >/dev/null
+}
+resume_replication() { tell "$1" config set masterauth "$REDISCLI_AUTH" >/dev/null; }
+run_long_transaction() { { echo multi; echo set big 1; sleep "$2"; echo exec; } | tell "$1"; }
+
 refuse_check() { tell "$1" acl setuser muster off >/dev/null; }
 
 set_password() {

@@ -22,7 +22,7 @@ isolate --net --mount || fail 'this machine allows no namespaces'
 . "$repo/contrib/test/lib/checked_hosts.sh"
 
 # MySQL blocks only hosts that have a name, and never loopback.
-ip=([server]=192.0.2.1 [a]=192.0.2.2 [b]=192.0.2.3 [server2]=192.0.2.4 [server3]=192.0.2.5)
+ip=([server]=192.0.2.1 [a]=192.0.2.2 [b]=192.0.2.3 [server2]=192.0.2.4 [server3]=192.0.2.5 [app]=192.0.2.6)
 echo '127.0.0.1 localhost' >hosts
 for host in "${!ip[@]}"; do
   ip address add "${ip[$host]}/32" dev lo
@@ -63,6 +63,11 @@ guide_file_with_tls() {
   guide_file | jq --argjson keys "$(guide json tls_server_name | jq '.service.check | del(.postgres)')" "
     .service.port = $tls_port | (.service.check, .service.tag_rules[0].check) |= (. + \$keys | .$kind.tls = true)"
 }
+guide_file_with_readers() { guide json '"tag": "replica"' | sed "s/postgres/$kind/; s/5432/$port/"; }
+
+# guide_grant DATABASE: prints the statement from the guide's table of grants.
+guide_grant() { sed -n "s/^| $1 | .\(GRANT .*\). |$/\1/p" "$repo/contrib/docs/use/databases.md" | grep .; }
+
 guide sh 'tee /etc/db.secret' | sed 's/sudo //' | sh -e
 
 # --- The databases
@@ -102,12 +107,65 @@ start_as_primary() { start_database "$1"; }
 # check_spared HOST runs while a check has a wrong CA. Only MySQL minds that.
 check_spared() { :; }
 
+# The role "replicating" needs this grant, if any. allow_replicating gives it.
+needed_grant=''
+allow_replicating() { [ -z "$needed_grant" ] || sql a "$needed_grant"; }
+
 case $product in
   postgres) . "$repo/contrib/test/databases/postgres.sh" ;;
   mariadb | mysql) . "$repo/contrib/test/databases/mysql.sh" ;;
   redis | valkey) . "$repo/contrib/test/databases/redis.sh" ;;
   *) fail "unknown product $product" ;;
 esac
+
+# --- The callers
+
+primary() { query server primary.db.service; }
+replicas() { query server replica.db.service; }
+
+# force_on HOST runs the command of the guide, with the host's own token.
+force_on() {
+  local words
+  read -ra words < <(block_with "$repo/contrib/docs/use/primaries.md" sh force-primary | sed 's/sudo muster //')
+  as_host "$1" "${words[@]}"
+}
+
+# The writer looks the name up for each write, and notes where each one went.
+write_forever() {
+  local address
+  until [ -e finished ]; do
+    address=$(primary 2>/dev/null) || address=''
+    if [ -n "$address" ] && write_to "$address" "at $address" 2>/dev/null; then echo "$address" >>writes; fi
+    sleep 0.1
+  done
+}
+start_writer() {
+  touch writes
+  write_forever &
+  writer=$!
+}
+stop_writer() {
+  touch finished
+  wait "$writer"
+}
+writes_to() { matches -cxF "${ip[$1]}" writes; }
+has_more_writes() { [ "$(writes_to "$1")" -gt "$2" ]; }
+await_write() { await 30 "the writer reaches $1" has_more_writes "$1" "$(writes_to "$1")"; }
+
+# The name is empty for longer than a rival would wait.
+stays_empty() {
+  is '' primary
+  stays 7 '' primary
+}
+
+# read_as_reader prints the data that a reader gets from the first address of the readers' name.
+read_as_reader() {
+  local address host
+  address=$(replicas | sed -n 1p)
+  for host in a b; do
+    [ "$address" != "${ip[$host]}" ] || read_from $host
+  done
+}
 
 MUSTER=${SERVER_PROGRAM:-$MUSTER} init server
 MUSTER=${SERVER_PROGRAM:-$MUSTER} start server

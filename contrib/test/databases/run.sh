@@ -15,7 +15,6 @@ fi
 
 both="${ip[a]} ${ip[b]}"
 readers() { query server db.service; }
-primary() { query server primary.db.service; }
 check_on() { json '.[] | select(.CheckID == "service:db") | "\(.Status): \(.Unprobed.Why // .Output)"' at "$1" checks; }
 tag_check_on() { json '.[] | select(.CheckID == "_service_tag:db:primary").Output' at "$1" checks; }
 gauge() { api "$1" /metrics | sed -n "s/^muster_checks_$2 //p"; }
@@ -45,9 +44,6 @@ is "$both" readers
 is "${ip[a]}" primary
 write_to "$(primary)" first
 is first read_from b
-if [ -n "${SERVER_PROGRAM:-}" ]; then
-  await_match 30 'reload says that the old server drops the key' '*single_primary is not active yet*upgrade server*' at a reload
-fi
 refused "$no_access" read_as_check "${ip[a]}"
 
 step 'a full primary keeps its name, and readers move'
@@ -61,6 +57,15 @@ await_match 30 'doctor has it' "*a database turns away*$is_full*" at a doctor
 is 0 gauge a unprobed
 free_up
 is "$both" readers
+
+if [ "$product" = postgres ]; then
+  step 'so does a primary that cannot fork'
+  limit_processes a 1
+  await_match 30 'checks has the cause' '*turned away since*cannot fork*' at a checks
+  stays 6 "${ip[a]}" primary
+  limit_processes a "$(ulimit -Su)"
+  is "$both" readers
+fi
 
 step 'a password that changes before its file empties no name'
 set_password "$password-2"
