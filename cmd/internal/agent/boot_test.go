@@ -68,31 +68,31 @@ func firstAnswer(t *virtualT, stopped *testAgent) (started *testAgent, answer st
 }
 
 func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
-	// The query goes to the first host of each rack.
-	for name, rack := range map[string][]string{"a client": {"c1"}, "a server": {"s1"}, "a client and its server": {"c1", "s1"}} {
+	for name, row := range map[string]struct {
+		boots  string
+		beside []string // hosts that keep running, but share its uplink
+	}{
+		"a client":                       {boots: "c1"},
+		"a server":                       {boots: "s1"},
+		"a client beside a stale server": {boots: "c1", beside: []string{"s1"}},
+	} {
 		runInVirtualTime(t, name, func(t *virtualT) {
 			c := startDatabaseCluster(t, singlePrimaryFile)
-			for _, host := range rack {
-				c.by[host].stop()
-				if err := bootHost(c.by[host]); err != nil {
-					t.Fatal(err)
-				}
+			host := c.by[row.boots]
+			host.stop()
+			if err := bootHost(host); err != nil {
+				t.Fatal(err)
 			}
+			t.split(append(row.beside, row.boots)...)
 
 			c.by["db1"].mustPut("/v1/agent/check/fail/_service_tag:db:primary", "")
 			c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
+			time.Sleep(10 * time.Second)
 
-			// The rack's uplink comes up last.
-			t.split(rack...)
-			time.AfterFunc(time.Second, t.heal)
-			for _, host := range rack[1:] {
-				go firstAnswer(t, c.by[host])
-			}
-
-			if _, answer, took := firstAnswer(t, c.by[rack[0]]); answer != "" || took >= maxBootWait {
+			time.AfterFunc(2*time.Second, t.heal) // the uplink comes up last
+			if _, answer, took := firstAnswer(t, host); answer != "" || took >= maxBootWait {
 				t.Errorf("the first answer is %q, after %v", answer, took)
 			}
-			time.Sleep(maxBootWait)
 		})
 	}
 }
