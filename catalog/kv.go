@@ -1,9 +1,6 @@
 package catalog
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Pair is a key with its value.
 type Pair struct {
@@ -69,11 +66,6 @@ func (s *Session) Validate() error {
 		return Errorf(Invalid, "session: TTL %v is neither 0 nor in %v..%v", s.TTL, MinSessionTTL, MaxSessionTTL)
 	}
 	return nil
-}
-
-// Needs reports whether the session depends on a check of its node.
-func (s *Session) Needs(checkID string) bool {
-	return slices.Contains(s.NodeChecks, checkID) || slices.Contains(s.ServiceChecks, checkID)
 }
 
 // LockDelay keeps a key from being acquired after its session ended. The state has no clock, so the row stays until the

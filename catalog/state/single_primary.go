@@ -9,32 +9,6 @@ import (
 	"muster/catalog/tags"
 )
 
-// markEpoch records which instances are behind the holder of a role; see [tags.InEpoch].
-func (t *tx) markEpoch(role tags.Role) {
-	var members []*tags.Claimant
-	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
-		rules := catalog.Instance{TagRules: packed.TagRulesOf(row)}
-		if rules.TagRule(role.Tag).SinglePrimary {
-			i := packed.UnpackInstance(row)
-			members = append(members, tags.NewClaimant(i, role.Tag, t.checksFor(i)))
-		}
-	}
-	if len(members) == 0 {
-		return
-	}
-
-	holder := t.contest(role).Holder
-	for _, c := range append(members, holder) {
-		if c != nil {
-			c.NodeID = t.node(c.Instance.Node).ID
-		}
-	}
-
-	for _, i := range tags.InEpoch(members, holder) {
-		t.putAndSendInstance(i)
-	}
-}
-
 // keepMarks restores what an instance knew about its epochs, after its registration has moved to a node's new name. A
 // registration cannot carry that itself, because the state trusts no sender with it. before may be nil.
 func (t *tx) keepMarks(before *catalog.Instance, node string) {

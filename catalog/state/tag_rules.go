@@ -193,24 +193,6 @@ func (t *tables) contests() (contests []tags.Contest) {
 	return contests
 }
 
-// TagConflict is an exclusive tag that two healthy instances claim.
-type TagConflict struct {
-	Tag           string
-	Holder, Rival *catalog.Instance
-}
-
-// TagConflicts returns one conflict for each healthy instance that claims a tag which another has. It ignores ACLs.
-func (s *Snapshot) TagConflicts() (conflicts []TagConflict) {
-	for _, c := range tablesOf(s).contests() {
-		for _, rival := range c.Rivals {
-			if c.Holder != nil && c.Holder.Claims() && rival.Status.Healthy() {
-				conflicts = append(conflicts, TagConflict{c.Tag, c.Holder.Instance, rival.Instance})
-			}
-		}
-	}
-	return conflicts
-}
-
 // healthOf reduces an instance's committed rows, without those of its guard.
 func (t *tables) healthOf(i *catalog.Instance) health.Instance {
 	return health.Of(i, t.checksFor(i), nil)

@@ -80,10 +80,24 @@ func primaries(s *Snapshot) (out string) {
 			out += node
 		}
 	}
-	for _, c := range s.TagConflicts() {
-		out += "/" + c.Rival.Node
+	for _, c := range conflictsIn(s) {
+		out += "/" + c.rival.Node
 	}
 	return out
+}
+
+// conflict is an exclusive tag that two healthy instances claim.
+type conflict struct{ holder, rival *catalog.Instance }
+
+func conflictsIn(s *Snapshot) (conflicts []conflict) {
+	for _, c := range tablesOf(s).contests() {
+		for _, rival := range c.Rivals {
+			if c.Holder != nil && c.Holder.Claims() && rival.Status.Healthy() {
+				conflicts = append(conflicts, conflict{c.Holder.Instance, rival.Instance})
+			}
+		}
+	}
+	return conflicts
 }
 
 // Each step is followed by the result of primaries.
@@ -241,7 +255,7 @@ func TestTagRulesInAnyOrder(t *testing.T) {
 		if err := restored.Restore(&saved); err != nil {
 			t.Fatal(err)
 		}
-		if got := restored.Snapshot(); got.FeedDigest(level) != snap.FeedDigest(level) || !reflect.DeepEqual(got.TagConflicts(), snap.TagConflicts()) {
+		if got := restored.Snapshot(); got.FeedDigest(level) != snap.FeedDigest(level) || !reflect.DeepEqual(conflictsIn(got), conflictsIn(snap)) {
 			t.Fatal("the restored state differs")
 		}
 	})

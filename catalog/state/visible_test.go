@@ -104,7 +104,7 @@ var unfiltered = map[string][]string{
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Revocable", "Hosts", "MayEnroll", "MayLink", "CarryEnrolment",
 	},
 	"is for the agent's own registrations, and on no route":                       {"Inherited"},
-	"is for metrics, whose route asks for a permission":                           {"TagConflicts", "SinglePrimaryGaps"},
+	"is for metrics, whose route asks for a permission":                           {"SinglePrimaryGaps"},
 	"is for the leader's clock of tags":                                           {"Contests"},
 	"is for the agent's start, and on no route":                                   {"HasSinglePrimary"},
 	"is for metrics, which count what the caller may not read, and hide its name": {"Census", "RoleCensus"},
