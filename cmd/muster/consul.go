@@ -64,17 +64,8 @@ func (s *commandSet) muster(c *cli.Context) (*client.Client, error) {
 	return agent, requireMuster(c.Context, agent)
 }
 
-// isMuster tells muster's agents from Consul's. Both have the same default address.
-func isMuster(ctx context.Context, agent *client.Client) (bool, error) {
-	_, err := agent.Raw(ctx, "/v1/health/live", nil, 0) // Consul lacks this route
-	if client.IsNotFound(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 func requireMuster(ctx context.Context, agent *client.Client) error {
-	if is, err := isMuster(ctx, agent); is || err != nil {
+	if is, err := consul.IsMuster(ctx, agent); is || err != nil {
 		return err
 	}
 	return fmt.Errorf("the agent at %s is not muster: set -http-addr to muster's address", agent.Addr())
@@ -156,7 +147,7 @@ func (s *commandSet) consulToClean(c *cli.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if is, err := isMuster(c.Context, agent); !is {
+	if is, err := consul.IsMuster(c.Context, agent); !is {
 		return agent, err
 	}
 	return nil, fmt.Errorf("the agent at %s is not Consul: set -consul-addr to Consul's address, or use -in muster", agent.Addr())

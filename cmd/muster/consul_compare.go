@@ -95,7 +95,9 @@ func sameCluster(ctx context.Context, muster, other *client.Client) (bool, error
 	if err != nil || ours != theirs {
 		return false, err
 	}
-	return isMuster(ctx, other) // on two hosts, a Consul and a muster can each have a leader at the same loopback address
+
+	// On two hosts, a Consul and a muster can each have a leader at the same loopback address.
+	return consul.IsMuster(ctx, other)
 }
 
 func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) ([]consul.Difference, error) {

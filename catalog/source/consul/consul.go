@@ -17,6 +17,7 @@ const MaxConns = 100
 type consulSide struct {
 	api        *client.Client
 	datacenter string // empty means the agent's own
+	own        ownServers
 
 	mu      sync.Mutex
 	seen    view
@@ -25,8 +26,8 @@ type consulSide struct {
 	wrote   notify.Notifier // notified when written grows
 }
 
-func newConsulSide(api *client.Client, datacenter string) *consulSide {
-	return &consulSide{api: api, datacenter: datacenter}
+func newConsulSide(api *client.Client, datacenter string, own ownServers) *consulSide {
+	return &consulSide{api: api, datacenter: datacenter, own: own}
 }
 
 func (c *consulSide) current() (view, <-chan struct{}) {
@@ -53,6 +54,10 @@ func (c *consulSide) takeWritten() ([]string, <-chan struct{}) {
 
 // apply sends changes concurrently, roughly in order. Removals start after all registrations have finished.
 func (c *consulSide) apply(ctx context.Context, changes []Change) error {
+	if err := c.own.checkOtherSide(ctx, c.api); err != nil {
+		return err
+	}
+
 	removals := slices.IndexFunc(changes, func(c Change) bool { return c.Remove != nil })
 	if removals < 0 {
 		removals = len(changes)

@@ -27,6 +27,7 @@ type fakeConsul struct {
 	*httptest.Server
 	mu       sync.Mutex
 	rows     *table
+	identity identity
 	restored notify.Notifier
 	refuse   bool           // refuse all writes
 	oldToken bool           // refuse the sync's own keys
@@ -39,11 +40,22 @@ type fakeConsul struct {
 	peakConns atomic.Int64 // peak number of connections
 }
 
+// identity is what an agent says about itself.
+type identity struct {
+	leader   string
+	isMuster bool
+}
+
+// ourServers stands for the raft configuration of the muster cluster that syncs.
+func ourServers() []string { return []string{"10.0.0.1:8310", "10.0.0.2:8310"} }
+
+var realConsul = identity{leader: "10.1.0.1:8300"}
+
 // maxClientConns is how many connections Consul allows a client.
 const maxClientConns = 200
 
 func newFakeConsul(t *testing.T) *fakeConsul {
-	f := &fakeConsul{rows: newTable(t), sent: map[string]int{}}
+	f := &fakeConsul{rows: newTable(t), identity: realConsul, sent: map[string]int{}}
 	f.Server = httptest.NewUnstartedServer(f)
 	f.Config.ConnState = func(c net.Conn, state http.ConnState) {
 		switch state {
@@ -112,6 +124,7 @@ func (f *fakeConsul) resetIndex() {
 func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	status := -1
+	self := f.identity
 	if len(f.faults) > 0 {
 		status, f.faults = f.faults[0], f.faults[1:]
 	}
@@ -131,6 +144,10 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	key, isKey := strings.CutPrefix(r.URL.Path, kvRoute)
 	switch {
+	case r.URL.Path == "/v1/status/leader":
+		io.WriteString(w, strconv.Quote(self.leader))
+	case r.URL.Path == "/v1/health/live" && self.isMuster:
+		w.WriteHeader(http.StatusOK)
 	case r.Method == http.MethodGet:
 		f.block(w, r)
 	case path.Clean(r.URL.Path) != strings.TrimSuffix(r.URL.Path, "/"):

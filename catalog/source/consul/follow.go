@@ -47,7 +47,7 @@ func (c *consulSide) follow(ctx context.Context, report func(error)) {
 	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	resets, reached := 0, uint64(0)
 	for {
-		all, err := readWhole(ctx, c.api)
+		all, err := c.connect(ctx)
 		if err == nil {
 			if all.at < reached {
 				resets++
@@ -71,6 +71,14 @@ func (c *consulSide) follow(ctx context.Context, report func(error)) {
 			return
 		}
 	}
+}
+
+// connect reads the catalog with which a follower begins.
+func (c *consulSide) connect(ctx context.Context) (*whole, error) {
+	if err := c.own.checkOtherSide(ctx, c.api); err != nil {
+		return nil, err
+	}
+	return readWhole(ctx, c.api)
 }
 
 // whole is Consul's catalog at one index.
@@ -208,6 +216,11 @@ func (f *follower) update(ctx context.Context, n news, written []string) error {
 	if n.whole == nil && len(names) == 0 {
 		return nil
 	}
+
+	if err := f.own.checkOtherSide(ctx, f.api); err != nil {
+		return err
+	}
+
 	hosts := make([]Host, 0, len(f.hosts))
 	for _, name := range slices.Sorted(maps.Keys(f.hosts)) {
 		if h := f.hosts[name]; h.Node != nil {

@@ -28,6 +28,7 @@ type keyCopier struct {
 	keyPlanner
 	*musterSide
 	api    *client.Client
+	own    ownServers
 	log    *slog.Logger
 	report func(error)
 
@@ -215,9 +216,16 @@ func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if lost, err := k.consulLostData(ctx, theirs.index, r.consulIndex()); err != nil {
+	lost, err := k.consulLostData(ctx, theirs.index, r.consulIndex())
+	if err != nil {
 		return nil, err
-	} else if lost || witness != nil && witness.time < r.Witness {
+	}
+
+	if err := k.own.checkOtherSide(ctx, k.api); err != nil {
+		return nil, err
+	}
+
+	if lost || witness != nil && witness.time < r.Witness {
 		r = record{Owner: r.Owner, Lineage: r.Lineage, Phase: waiting}
 	}
 	owner, receiver, write := theirs, ourKeys(snap, k.Prefix), k.writeOurs

@@ -64,7 +64,7 @@ func (r *keyRig) step(line string) {
 			ours.keepRecords(r.Context(), []KeyPrefix{prefix}, true, func(err error) { r.Fatal(err) })
 			r.copier = &keyCopier{
 				keyPlanner: keyPlanner{KeyPrefix: prefix, lossGuard: lossGuard{settle: SettleTime}},
-				musterSide: ours, api: r.api, log: slog.New(slog.DiscardHandler),
+				musterSide: ours, api: r.api, own: ourServers, log: slog.New(slog.DiscardHandler),
 			}
 		}
 		for range 2 {

@@ -32,6 +32,7 @@ type Config struct {
 	Datacenter       string         // of this cluster
 	Raft             applier
 	Snapshot         func() *state.Snapshot
+	Servers          func() []string // the raft addresses of this cluster's servers
 	// Keep is how long copies of Consul's services stay while Consul is unreachable.
 	Keep   time.Duration
 	Keys   []KeyPrefix
@@ -65,7 +66,12 @@ func New(cfg Config) *Mirror {
 
 // Run copies until ctx ends. Only the leader may run it. The next leader recognizes existing copies by their marks.
 func (m *Mirror) Run(ctx context.Context) {
+	// The copies of an earlier leader count while Consul is out of reach. Operators switch Consul off at a count of 0.
+	toMuster := ToMuster(m.cfg.Datacenter)
+	_, _, copies := toMuster.Plan(nil, HostsOf(m.cfg.Snapshot()))
+
 	m.mu.Lock()
+	m.copies = copies
 	m.problems = map[string]error{partRead: errNoAnswer, partPull: errNoAnswer, partPush: errNoAnswer}
 	for _, p := range m.cfg.Keys {
 		m.problems[partKeys+p.Prefix] = errNoAnswer
@@ -76,7 +82,7 @@ func (m *Mirror) Run(ctx context.Context) {
 		return
 	}
 	api := m.cfg.Consul.In(m.cfg.ConsulDatacenter)
-	theirs := newConsulSide(api, m.cfg.ConsulDatacenter)
+	theirs := newConsulSide(api, m.cfg.ConsulDatacenter, m.cfg.Servers)
 	pull := serviceCopier{
 		from: theirs, to: ours, keep: m.cfg.Keep, lossGuard: lossGuard{settle: m.cfg.settle},
 		direction: func() Direction { return ToMuster(m.cfg.Datacenter) },
@@ -99,6 +105,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	for _, p := range m.cfg.Keys {
 		k := &keyCopier{
 			keyPlanner: keyPlanner{KeyPrefix: p, lossGuard: lossGuard{settle: m.cfg.settle}}, musterSide: ours, api: api, log: m.cfg.Logger,
+			own:    m.cfg.Servers,
 			report: func(err error) { m.setStatus(partKeys+p.Prefix, err) },
 		}
 		work.Go(func() { k.run(ctx) })

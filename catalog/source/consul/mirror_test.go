@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,9 +37,11 @@ type rig struct {
 type status struct {
 	mu  sync.Mutex
 	err error
+
+	services atomic.Int64
 }
 
-func (s *status) SetServices(int) {}
+func (s *status) SetServices(n int) { s.services.Store(int64(n)) }
 
 func (s *status) MarkCurrent(int) bool { return s.set(nil) }
 
@@ -78,7 +81,7 @@ func (r *rig) lead() {
 	api := r.consul.client(r.t)
 	m := New(Config{
 		Consul: api, Datacenter: "dc1", Raft: r, Snapshot: r.muster.state.Snapshot, Keep: time.Hour,
-		Keys:   rigPrefixes,
+		Keys: rigPrefixes, Servers: ourServers,
 		Status: &r.status, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), settle: time.Second,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -241,7 +244,7 @@ func TestFollowReadsOnlyWhatChanged(t *testing.T) {
 			b.set(fmt.Sprintf("h%d 10.0.0.%[1]d a:1 b:2 c:3 d%d:4", n, n%10))
 		}
 	})
-	side := newConsulSide(consul.client(t), "")
+	side := newConsulSide(consul.client(t), "", ourServers)
 	first, err := readWhole(t.Context(), side.api)
 	if err != nil {
 		t.Fatal(err)
@@ -292,6 +295,9 @@ func TestWhatIsRead(t *testing.T) {
 			}
 			w.Header().Set("X-Consul-Index", "5")
 			w.Header().Set("X-Consul-Results-Filtered-By-Acls", fmt.Sprint(filtered))
+			if r.URL.Path == "/v1/status/leader" {
+				fmt.Fprintf(w, "%q", realConsul.leader)
+			}
 			if r.URL.Path == nodesRoute {
 				fmt.Fprintf(w, `[{"Node": "in-%s", "Address": "10.1.0.1"}, {"Node": "far", "Address": "10.9.0.1", "PeerName": "other"}]`, r.URL.Query().Get("dc"))
 			}
@@ -302,7 +308,10 @@ func TestWhatIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &rig{muster: newTable(t)}
-		m := New(Config{Consul: api, ConsulDatacenter: "dc2", Raft: r, Snapshot: r.muster.state.Snapshot, Status: &r.status, Logger: slog.New(slog.DiscardHandler)})
+		m := New(Config{
+			Consul: api, ConsulDatacenter: "dc2", Raft: r, Snapshot: r.muster.state.Snapshot, Servers: ourServers,
+			Status: &r.status, Logger: slog.New(slog.DiscardHandler),
+		})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); m.Run(ctx) }()
@@ -323,7 +332,7 @@ func TestRefusedWritesAreNotCurrent(t *testing.T) {
 	muster.set("m1 10.0.0.1 api:80")
 	var status error
 	w := serviceCopier{
-		to: newConsulSide(consul.client(t), ""), direction: func() Direction { return ToConsul(muster.state.Snapshot()) },
+		to: newConsulSide(consul.client(t), "", ourServers), direction: func() Direction { return ToConsul(muster.state.Snapshot()) },
 		report: func(_ int, err error) { status = err },
 	}
 	now := time.Now()

@@ -88,11 +88,18 @@ type Server interface {
 	IsLeader() bool
 }
 
+// replica is the server's part of the raft cluster.
+type replica interface {
+	applier
+	// Peers returns the addresses of all servers, in the form that /v1/status/leader has.
+	Peers() []string
+}
+
 // Source runs a [Mirror] on the leader, and restarts it when its settings change. Every server needs one, even without
 // settings, because the leader tidies up after a sync has ended.
 type Source struct {
 	server     Server
-	raft       applier
+	raft       replica
 	datacenter string
 	settings   func() Settings
 
@@ -102,7 +109,7 @@ type Source struct {
 
 // NewSource returns the source for a server of a datacenter. raft must not pass its commands to [Source.Refuse].
 // settings returns the current ones.
-func NewSource(server Server, raft applier, datacenter string, settings func() Settings) *Source {
+func NewSource(server Server, raft replica, datacenter string, settings func() Settings) *Source {
 	return &Source{server: server, raft: raft, datacenter: datacenter, settings: settings, loaded: settings()}
 }
 
@@ -143,7 +150,7 @@ func (s *Source) mirror(ctx context.Context, set Settings, h *source.Handle) {
 	defer api.Close()
 	New(Config{
 		Consul: api, ConsulDatacenter: set.Datacenter, Datacenter: s.datacenter, Raft: s.raft, Snapshot: s.server.Snapshot,
-		Keep: set.Keep, Keys: set.prefixes(), Status: h, Logger: h.Logger,
+		Servers: s.raft.Peers, Keep: set.Keep, Keys: set.prefixes(), Status: h, Logger: h.Logger,
 	}).Run(ctx)
 }
 
