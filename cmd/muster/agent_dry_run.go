@@ -52,7 +52,7 @@ func (s *commandSet) checkRestart(from config.LoadOptions) error {
 
 // rehearseAdoption prints what an agent with this configuration would lose when it adopts Consul's.
 func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) error {
-	cfg, err := config.Load(from)
+	cfg, err := from.Load(config.ReadFiles(from.Paths))
 	if err != nil {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
@@ -64,9 +64,12 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 		return err
 	}
 	defer consul.Close()
-	r, err := adoption.Rehearse(c.Context, &cfg, consul)
+	r, err := adoption.Rehearse(c.Context, &cfg, from.Load, consul)
 	if r == nil {
 		return err
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(warning))
 	}
 	for _, loss := range r.Losses {
 		fmt.Fprintln(s.Stdout, terminal.Printable(loss))

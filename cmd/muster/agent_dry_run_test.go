@@ -21,7 +21,7 @@ func TestAdoptionDryRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	running := consoletest.NewAgent(t, map[string]string{
-		"GET /v1/agent/self":     `200 {"Config": {"NodeName": "h1"}}`,
+		"GET /v1/agent/self":     `200 {"Config": {"NodeName": "h1"}, "DebugConfig": {"DNSOnlyPassing": true}}`,
 		"GET /v1/agent/services": `200 {"job": {}, "web": {}}`,
 		"GET /v1/agent/checks":   `200 {"job": {"ServiceID": "job"}, "disk": {}}`,
 	})
@@ -33,7 +33,10 @@ func TestAdoptionDryRun(t *testing.T) {
 		code             int
 		want             []string
 	}{
-		{running.Addr, complete, 0, []string{"2 services and 2 checks. Losses: 0"}},
+		{running.Addr, complete, 0, []string{
+			"2 services and 2 checks. Losses: 0", "Warning: script checks would run as", `"job" (true)`,
+			"Warning: dns_config.only_passing is set in Consul",
+		}},
 		{running.Addr, `node_name = "h2", acl { enabled = true }`, 1, []string{
 			"saved tokens", `check "job" would be critical`, `called "h1" in Consul`, `service "web" would be missing`, `check "disk" would be missing`, "Losses: 5",
 		}},

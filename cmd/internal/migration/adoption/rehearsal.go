@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/client"
@@ -19,20 +21,30 @@ import (
 type Rehearsal struct {
 	Services, Checks int      // that the agent would have
 	Losses           []string // what Consul's agent has or does, and this one would not
+	Warnings         []string // what may change, or what the operator may have meant to change
 }
 
 // Rehearse adopts into memory, and compares the result with the Consul agent that still runs. It writes no file,
-// binds no port and runs no check.
-func Rehearse(ctx context.Context, cfg *config.Config, consul *client.Client) (*Rehearsal, error) {
+// binds no port and runs no check. cfg must come from load, which is called again as the agent's user.
+func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consul *client.Client) (*Rehearsal, error) {
 	if done, err := config.HasAdopted(cfg.DataDir); err != nil {
 		return nil, err
 	} else if done {
 		return nil, fmt.Errorf("this agent has adopted before, and would adopt nothing: to adopt again, delete %s in %s", config.AdoptedFile, cfg.DataDir)
 	}
-	old, err := consuldata.ReadAgent(cfg.AdoptConsul)
+
+	user := config.UserOf(cfg.DataDir)
+	obstacles, err := user.Obstacles(load, cfg.Origin.Files)
 	if err != nil {
-		return nil, fmt.Errorf("the agent would not start: %w", err)
+		return nil, err
 	}
+
+	r := &Rehearsal{Losses: obstacles}
+	old, err := r.readConsulData(cfg.AdoptConsul, user)
+	if err != nil {
+		return nil, err
+	}
+
 	store, err := local.New(local.Config{
 		Node:              func() catalog.Node { return catalog.Node{Name: cfg.NodeName} },
 		ScriptsFromConfig: cfg.EnableScriptChecks || cfg.EnableLocalScriptChecks, ScriptsFromHTTP: cfg.EnableScriptChecks,
@@ -47,7 +59,9 @@ func Rehearse(ctx context.Context, cfg *config.Config, consul *client.Client) (*
 	if err != nil {
 		return nil, fmt.Errorf("the agent would not start: %w", err)
 	}
-	r := &Rehearsal{Services: len(store.Instances()), Checks: len(store.Checks())}
+
+	r.Services = len(store.Instances())
+	r.Checks = len(store.Checks())
 	if _, loss := tokensToAdopt(cfg, old); loss != "" {
 		r.lose("%s", loss)
 	}
@@ -63,24 +77,71 @@ func Rehearse(ctx context.Context, cfg *config.Config, consul *client.Client) (*
 			r.lose("check %q would be critical: %s", c.ID, c.Output)
 		}
 	}
-	if err := r.compare(ctx, cfg.NodeName, store, consul); err != nil {
+	r.warnOfScripts(store.Definitions(), user)
+
+	if err := r.compare(ctx, cfg, store, consul); err != nil {
 		return r, fmt.Errorf("cannot compare with Consul's agent at %s. Set CONSUL_HTTP_ADDR, and CONSUL_HTTP_TOKEN to a token that reads its agent, node and services: %w", consul.Addr(), err)
 	}
 	return r, nil
+}
+
+// readConsulData reads Consul's data directory as the agent would. If the agent may not, that is a loss, and the
+// rehearsal goes on with what the caller can read, so that the operator gets all losses at once.
+func (r *Rehearsal) readConsulData(dir string, user config.AgentUser) (*consuldata.Agent, error) {
+	var old *consuldata.Agent
+	var err error
+	read := func() { old, err = consuldata.ReadAgent(dir) }
+	if err := user.Run(read); err != nil {
+		return nil, err
+	}
+
+	if errors.Is(err, fs.ErrPermission) {
+		r.lose("%s: %s cannot read Consul's data, so the agent would not start: "+
+			"adopt a copy (cp -a) that this user owns, and make it after Consul has stopped", dir, user)
+		read()
+	}
+
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return &consuldata.Agent{}, nil
+	case err != nil:
+		return nil, fmt.Errorf("the agent would not start: %w", err)
+	}
+	return old, nil
+}
+
+// warnOfScripts names each script check. A script that fails for lack of rights usually exits with 1, which is only a
+// warning, so nothing would draw attention to it after the move. Its arguments are left out, as they may be secret.
+func (r *Rehearsal) warnOfScripts(checks []catalog.CheckDefinition, user config.AgentUser) {
+	var scripts []string
+	for _, c := range checks {
+		if c.Kind() == catalog.KindScript {
+			scripts = append(scripts, fmt.Sprintf("%q (%s)", c.ID, c.Args[0]))
+		}
+	}
+	if len(scripts) == 0 {
+		return
+	}
+
+	slices.Sort(scripts)
+	r.Warnings = append(r.Warnings, fmt.Sprintf("script checks would run as %s, and the package's sandbox forbids sudo. "+
+		"A script that then exits with 1 keeps its instance in DNS, whatever its health. Try these as that user first: %s",
+		user, strings.Join(scripts, ", ")))
 }
 
 func (r *Rehearsal) lose(format string, args ...any) {
 	r.Losses = append(r.Losses, fmt.Sprintf(format, args...))
 }
 
-// compare finds what only the running agent knows: its name, and the services and checks of its config files.
-func (r *Rehearsal) compare(ctx context.Context, node string, store *local.Store, consul *client.Client) error {
+// compare finds what only the running agent knows: its name, its settings, and the services and checks of its files.
+func (r *Rehearsal) compare(ctx context.Context, cfg *config.Config, store *local.Store, consul *client.Client) error {
 	answer, err := consul.Raw(ctx, "/v1/agent/self", nil, 1<<20)
 	if err != nil {
 		return err
 	}
 	var self struct {
-		Config struct{ NodeName, MusterVersion string }
+		Config      struct{ NodeName, MusterVersion string }
+		DebugConfig json.RawMessage
 	}
 	if err := json.Unmarshal(answer.Body, &self); err != nil {
 		return err
@@ -88,8 +149,10 @@ func (r *Rehearsal) compare(ctx context.Context, node string, store *local.Store
 	if self.Config.MusterVersion != "" {
 		return errors.New("an agent of muster answers there")
 	}
-	if !catalog.EqualFold(self.Config.NodeName, node) {
-		r.lose("the node is called %q in Consul, and would be %q: set node_name", self.Config.NodeName, node)
+
+	r.Warnings = append(r.Warnings, lostSettings(cfg, self.DebugConfig)...)
+	if !catalog.EqualFold(self.Config.NodeName, cfg.NodeName) {
+		r.lose("the node is called %q in Consul, and would be %q: set node_name", self.Config.NodeName, cfg.NodeName)
 	}
 	services, err := consul.AgentServices(ctx, client.Query{})
 	if err != nil {

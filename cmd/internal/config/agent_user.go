@@ -1,0 +1,66 @@
+package config
+
+import "fmt"
+
+// AgentUser lets a command that root runs find out what the agent could read. If the caller is not root, or the agent
+// has no user of its own, it stands for the caller.
+type AgentUser struct {
+	account account
+	differs bool // from the caller
+}
+
+// UserOf returns the user of the agent that has this data directory.
+func UserOf(dataDir string) AgentUser {
+	account, found := agentAccount(dataDir)
+	return AgentUser{account: account, differs: found}
+}
+
+// String names the user in a sentence.
+func (u AgentUser) String() string {
+	if !u.differs {
+		return "the agent's user"
+	}
+	return "the agent's user " + u.account.name
+}
+
+// Run calls f with the user's access to files. Goroutines that f starts keep the caller's access.
+func (u AgentUser) Run(f func()) error {
+	if !u.differs {
+		f()
+		return nil
+	}
+
+	if err := u.account.impersonate(f); err != nil {
+		return fmt.Errorf("read files as %s: %w", u, err)
+	}
+	return nil
+}
+
+// Obstacles says what would keep the user from loading files that the caller has loaded, one sentence for each. That
+// covers the config files, and the files that they name, such as certificates.
+func (u AgentUser) Obstacles(load Loader, files *Files) ([]string, error) {
+	if !u.differs {
+		return nil, nil
+	}
+
+	var out []string
+	for _, path := range files.paths {
+		denied, err := u.account.deniedFiles(path)
+		if err != nil {
+			return nil, fmt.Errorf("read %s as %s: %w", path, u, err)
+		}
+		for _, name := range denied {
+			out = append(out, name+": "+u.account.advice(name))
+		}
+	}
+
+	// The text is the caller's, so that one unreadable file hides no other problem.
+	var refused error
+	if err := u.Run(func() { _, refused = load(files) }); err != nil {
+		return nil, err
+	}
+	for _, p := range problemsOf(refused) {
+		out = append(out, fmt.Sprintf("%v: let %s read that file", p, u))
+	}
+	return out, nil
+}

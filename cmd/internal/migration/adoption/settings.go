@@ -1,0 +1,178 @@
+package adoption
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/cmd/internal/config"
+)
+
+// consulSettings is the part of DebugConfig in Consul's /v1/agent/self that callers of the agent depend on. Consul
+// promises no format for it, so a missing field must look like the default.
+type consulSettings struct {
+	Datacenter       string
+	AdvertiseAddrLAN string
+	NodeMeta         map[string]string
+	Watches          []struct{} // Consul hides their content
+
+	DNSAddrs, HTTPAddrs, HTTPSAddrs []string // such as "tcp://127.0.0.1:8500"
+	DNSPort, HTTPPort               int
+
+	DNSDomain, DNSAltDomain string
+	DNSRecursors            []string
+	DNSOnlyPassing          bool
+	DNSARecordLimit         int
+	DNSNodeTTL              string
+	DNSServiceTTL           map[string]string
+	TranslateWANAddrs       bool
+
+	HTTPBlockEndpoints       []string
+	AllowWriteHTTPFrom       []json.RawMessage
+	HTTPResponseHeaders      map[string]string
+	ACLsEnabled              bool
+	EnableRemoteScriptChecks bool
+}
+
+// lostSettings returns a sentence for each setting of Consul's agent that cfg lacks. debugConfig may be empty.
+func lostSettings(cfg *config.Config, debugConfig json.RawMessage) []string {
+	const remedy = "compare its configuration files with muster's by hand"
+	if len(debugConfig) == 0 {
+		return []string{"Consul's agent does not show its settings: " + remedy}
+	}
+
+	var consul consulSettings
+	if err := json.Unmarshal(debugConfig, &consul); err != nil {
+		return []string{fmt.Sprintf("the settings of Consul's agent cannot be read (%v): %s", err, remedy)}
+	}
+
+	return slices.Concat(consul.lostListeners(cfg), consul.changedValues(cfg), consul.missingKeys(cfg))
+}
+
+// lostListeners compares the addresses on which both agents serve. It ignores muster's ports, because the agent is
+// still on the spare ones.
+func (c *consulSettings) lostListeners(cfg *config.Config) []string {
+	var out []string
+	for _, l := range []struct {
+		protocol, keys string
+		consul, muster []string
+	}{
+		{"DNS", "client_addr or addresses.dns", c.DNSAddrs, cfg.DNSListen()},
+		{"HTTP", "client_addr or addresses.http", c.HTTPAddrs, cfg.HTTPListen()},
+		{"HTTPS", "ports.https and tls.https, and client_addr or addresses.https", c.HTTPSAddrs, cfg.HTTPSListen()},
+	} {
+		if lost := unserved(hostsOf(l.consul), hostsOf(l.muster)); len(lost) > 0 {
+			out = append(out, fmt.Sprintf("Consul serves %s on %s, but muster would not: set %s",
+				l.protocol, strings.Join(lost, " and "), l.keys))
+		}
+	}
+
+	for _, p := range []struct {
+		key                      string
+		consul, muster, standard int
+	}{
+		{"ports.dns", c.DNSPort, cfg.Ports.DNS, 8600},
+		{"ports.http", c.HTTPPort, cfg.Ports.HTTP, 8500},
+	} {
+		if p.consul > 0 && p.consul != p.standard && p.consul != p.muster {
+			out = append(out, fmt.Sprintf("%s is %d in Consul: give muster that port instead of %d when it takes over",
+				p.key, p.consul, p.standard))
+		}
+	}
+	return out
+}
+
+// hostsOf returns the IP addresses of listeners without their ports, and Unix sockets as they are.
+func hostsOf(listeners []string) []string {
+	var out []string
+	for _, l := range listeners {
+		address := strings.TrimPrefix(strings.TrimPrefix(l, "tcp://"), "udp://")
+		if at, err := netip.ParseAddrPort(address); err == nil {
+			address = at.Addr().String()
+		}
+		if !slices.Contains(out, address) {
+			out = append(out, address)
+		}
+	}
+	return out
+}
+
+// unserved returns the wanted addresses that no listener covers.
+func unserved(wanted, listeners []string) []string {
+	return slices.DeleteFunc(wanted, func(address string) bool {
+		if slices.Contains(listeners, address) {
+			return true
+		}
+
+		ip, err := netip.ParseAddr(address)
+		if err != nil {
+			return false
+		}
+		return slices.Contains(listeners, "::") || (ip.Is4() && slices.Contains(listeners, "0.0.0.0"))
+	})
+}
+
+// changedValues compares the settings that always have a value.
+func (c *consulSettings) changedValues(cfg *config.Config) []string {
+	var out []string
+	for _, s := range []struct{ key, consul, muster string }{
+		{"datacenter", c.Datacenter, cfg.Datacenter},
+		{"advertise_addr", c.AdvertiseAddrLAN, cfg.AdvertiseAddr.String()},
+		{"domain", strings.TrimSuffix(c.DNSDomain, "."), strings.TrimSuffix(cfg.DNS.Domain, ".")},
+		{"alt_domain", strings.TrimSuffix(c.DNSAltDomain, "."), strings.TrimSuffix(cfg.DNS.AltDomain, ".")},
+	} {
+		if s.consul != "" && !catalog.EqualFold(s.consul, s.muster) {
+			out = append(out, fmt.Sprintf("%s is %q in Consul, but would be %q in muster: set it to the same value",
+				s.key, s.consul, s.muster))
+		}
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(c.NodeMeta)) {
+		isConsulsOwn := strings.HasPrefix(key, "consul-")
+		if !isConsulsOwn && cfg.NodeMeta[key] != c.NodeMeta[key] {
+			out = append(out, fmt.Sprintf("node_meta has %s = %q in Consul, but not in muster: copy that setting",
+				key, c.NodeMeta[key]))
+		}
+	}
+
+	if len(c.Watches) > len(cfg.Watches) {
+		out = append(out, fmt.Sprintf("the number of watches is %d in Consul, but would be %d in muster: "+
+			"copy that setting when muster takes over, so that no handler runs twice", len(c.Watches), len(cfg.Watches)))
+	}
+	return out
+}
+
+// missingKeys finds the settings that are off by default, and on only in Consul. If muster has another value for one of
+// them, the operator has chosen that.
+func (c *consulSettings) missingKeys(cfg *config.Config) []string {
+	nodeTTL, _ := time.ParseDuration(c.DNSNodeTTL) // without a value, it is 0
+	recurses := len(cfg.DNS.Recursors) > 0 || cfg.DNS.RecursorFile != ""
+
+	var out []string
+	for _, s := range []struct {
+		key            string
+		consul, muster bool
+	}{
+		{"recursors", len(c.DNSRecursors) > 0, recurses},
+		{"dns_config.only_passing", c.DNSOnlyPassing, cfg.DNS.OnlyPassing},
+		{"dns_config.a_record_limit", c.DNSARecordLimit > 0, cfg.DNS.ARecordLimit > 0},
+		{"dns_config.node_ttl", nodeTTL > 0, cfg.DNS.NodeTTL > 0},
+		{"dns_config.service_ttl", len(c.DNSServiceTTL) > 0, len(cfg.DNS.ServiceTTL) > 0},
+		{"translate_wan_addrs", c.TranslateWANAddrs, cfg.DNS.TranslateWAN},
+		{"http_config.block_endpoints", len(c.HTTPBlockEndpoints) > 0, len(cfg.HTTP.BlockEndpoints) > 0},
+		{"http_config.allow_write_http_from", len(c.AllowWriteHTTPFrom) > 0, len(cfg.HTTP.AllowWriteFrom) > 0},
+		{"http_config.response_headers", len(c.HTTPResponseHeaders) > 0, len(cfg.HTTP.ResponseHeaders) > 0},
+		{"acl.enabled", c.ACLsEnabled, cfg.ACL.Enabled},
+		{"enable_script_checks", c.EnableRemoteScriptChecks, cfg.EnableScriptChecks},
+	} {
+		if s.consul && !s.muster {
+			out = append(out, s.key+" is set in Consul, but not in muster: copy that setting")
+		}
+	}
+	return out
+}
