@@ -122,6 +122,26 @@ func TestOtherClustersAreCopied(t *testing.T) {
 	}
 }
 
+// The agent can change between the question on connecting and any later read.
+func TestOwnCatalogNeverBecomesTheView(t *testing.T) {
+	t.Parallel()
+	agent := newFakeConsul(t)
+	agent.do(func(b *table) { b.set("m1 10.0.0.1 api:80") })
+	side := newConsulSide(agent.client(t), "", ourServers)
+	all, err := side.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	agent.become(ownAgent, agent.rows)
+	f := follower{consulSide: side, hosts: map[string]hostAt{}, latest: map[string]listing{}}
+	err = f.update(t.Context(), news{whole: all}, []string{"m1"})
+
+	if seen, _ := side.current(); !errors.Is(err, errOwnCluster) || seen.known {
+		t.Errorf("the error is %v, and the view has %d nodes", err, len(seen.hosts))
+	}
+}
+
 func TestKeysAreNotComparedWithThemselves(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range rigPrefixes {
