@@ -43,7 +43,7 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        exclude: [{stage: systemd}, {stage: automation}, {stage: guides}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
+        exclude: [{stage: systemd}, {stage: automation}, {stage: guides}, {stage: migration}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
     env:
       # The stage "test" runs as another user, whose build cache is the last of these.
       GO_CACHES: |
@@ -87,7 +87,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [systemd, automation, guides, containers, sources, bridges, pod]
+        stage: [systemd, automation, guides, migration, containers, sources, bridges, pod]
     steps:
       - uses: actions/checkout@v7
         with:

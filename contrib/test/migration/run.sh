@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Follows integrate/migration.md on booted hosts, where Consul and muster have their own users and units. The commands
+# and files come from the page. contrib/test/consul.sh covers more kinds of data, but without systemd.
+# Usage: contrib/test/migration/run.sh [MUSTER-BINARY]. Needs root. PARTS=short_stop runs only some parts.
+#
+# Consul is $CONSUL, or comes from PATH or conda-forge.
+. "$(dirname "$0")/../lib.sh"
+require dnsmasq:dnsmasq-base
+setup "$@"
+isolate -m || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
+
+# The hosts have fixed addresses, and all Podmans of a machine keep their leases here.
+mkdir -p /run/containers
+mount -t tmpfs run /run/containers
+
+if ! consul=${CONSUL:-$(conda_program consul)}; then
+  skip 'the migration, because Consul cannot be installed'
+  exit
+fi
+. "$repo/contrib/test/lib/podman.sh"
+. "$repo/contrib/test/lib/packages.sh"
+. "$repo/contrib/test/lib/debian.sh"
+. "$repo/contrib/test/systemd/manual.sh"
+. "$repo/contrib/test/guides/reader.sh"
+. "$repo/contrib/test/migration/site.sh"
+. "$repo/contrib/test/migration/caller.sh"
+. "$repo/contrib/test/migration/steps.sh"
+
+step 'the image and the package'
+spawn image make_image migration bookworm
+image=$!
+build_packages
+mkdir -p "$old_packages"
+wait $image || fail 'the image'
+"$consul" version | sed -n 1p
+
+# Each part gets new hosts, on which Consul runs and the guide's preparations have been made.
+for part in ${PARTS:-host_by_host short_stop}; do
+  open_page integrate/migration.md
+  build_site
+  prepare
+  # shellcheck disable=SC1090 # the parts are checked by themselves
+  . "$repo/contrib/test/migration/$part.sh"
+  remove_site
+done
+summarize
+echo "migration passed (${SECONDS}s)"
