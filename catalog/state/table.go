@@ -74,12 +74,17 @@ func (t *table[T]) put(batch uint64, row *T) *T {
 	return old
 }
 
-// remove deletes a row from all indexes and returns the stored row.
+// remove deletes a row from all indexes and returns the stored row, or nil. Only the primary key of row counts. The caller
+// may have read it before a later write, which can have moved it in the other indexes.
 func (t *table[T]) remove(batch uint64, row *T) *T {
 	old := t.by[byID].Remove(batch, row, t.indexes[byID].order)
+	if old == nil {
+		return nil
+	}
+
 	for i, x := range t.indexes[1:] {
-		if x.includes == nil || x.includes(row) {
-			t.by[1+i].Remove(batch, row, x.order)
+		if x.includes == nil || x.includes(old) {
+			t.by[1+i].Remove(batch, old, x.order)
 		}
 	}
 	return old
