@@ -14,8 +14,8 @@ const (
 	// several lost packets in a row.
 	tolerableLag = 4 * time.Second
 
-	// urgentLag takes the place of tolerableLag while the demand is urgent. A program that hangs may have more uploads in
-	// the queue. If each of those got the full time, a healthy request behind them would run out of patience.
+	// urgentLag takes the place of tolerableLag while the demand is urgent, because a request that waits would
+	// otherwise fail.
 	urgentLag = time.Second
 )
 
@@ -25,8 +25,7 @@ const (
 // deadline. So while others want that room, an Arrival gives up on a sender who has fallen too far behind the pace that
 // its deadline requires. While nobody else wants the room, a sender may pause for as long as its deadline allows.
 type Arrival struct {
-	gate    *Gate
-	sender  Caller
+	room    *Room
 	from    io.Reader
 	perByte time.Duration // the time that each byte may take
 	abort   func()
@@ -42,8 +41,12 @@ type Arrival struct {
 
 // Receive returns an Arrival for a message of size bytes, which its sender has to deliver within timeout. abort must make
 // a blocked read fail, and must not block itself. The caller must call Stop.
-func (g *Gate) Receive(sender Caller, from io.Reader, size int, timeout time.Duration, abort func()) *Arrival {
-	a := &Arrival{gate: g, sender: sender, from: from, perByte: timeout / time.Duration(size), abort: abort}
+func (r *Room) Receive(from io.Reader, size int, timeout time.Duration, abort func()) *Arrival {
+	a := &Arrival{room: r, from: from, perByte: timeout / time.Duration(size), abort: abort}
+
+	// A healthy sender has filled the socket's buffer while it waited, and catches up at once. One that has hung in the
+	// queue must not get more time now, because those behind it have waited just as long.
+	a.lag = r.waited
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,14 +89,15 @@ func (a *Arrival) look() {
 		return
 	}
 
+	lost := lookInterval - time.Duration(a.received)*a.perByte
+	a.received = 0
 	if a.reading {
-		a.lag = max(a.lag+lookInterval-time.Duration(a.received)*a.perByte, 0)
+		a.lag = min(max(a.lag+lost, 0), tolerableLag)
 	} else {
 		a.lag = 0 // this agent is not waiting for the sender, so any delay is its own
 	}
-	a.received = 0
 
-	if a.holdsOthersUp() {
+	if lost > 0 && a.holdsOthersUp() { // a sender that is catching up stays
 		a.aborted = true
 		a.abort()
 		return
@@ -104,9 +108,9 @@ func (a *Arrival) look() {
 func (a *Arrival) holdsOthersUp() bool {
 	switch {
 	case a.lag >= tolerableLag:
-		return a.gate.demandOn(a.sender) != unwanted
+		return a.room.demand() != unwanted
 	case a.lag >= urgentLag:
-		return a.gate.demandOn(a.sender) == urgent
+		return a.room.demand() == urgent
 	}
 	return false
 }

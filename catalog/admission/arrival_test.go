@@ -26,6 +26,21 @@ func pauses(pause time.Duration) sender {
 	}
 }
 
+// hangs sends a few bytes, and then nothing.
+func hangs(to io.Writer) {
+	_, _ = to.Write(make([]byte, 50))
+	time.Sleep(messageTimeout)
+}
+
+// resumes pauses for eight seconds, and then sends at twice the required pace.
+func resumes(to io.Writer) {
+	time.Sleep(8 * time.Second)
+	for range 150 {
+		_, _ = to.Write(make([]byte, 20))
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
 // trickles sends a few bytes in each of 20 seconds.
 func trickles(perSecond int) sender {
 	return func(to io.Writer) {
@@ -38,14 +53,14 @@ func trickles(perSecond int) sender {
 
 // upload passes a message through a gate, and returns the code of its error.
 func upload(t *testing.T, g *Gate, who Caller, patience time.Duration, send sender) catalog.Code {
-	leave, err := g.Enter(t.Context(), who, messageBytes, patience)
+	room, err := g.Reserve(t.Context(), who, messageBytes, patience)
 	if err != nil {
 		return catalog.CodeOf(err)
 	}
-	defer leave()
+	defer room.Leave()
 
 	from, to := io.Pipe()
-	arrival := g.Receive(who, from, messageBytes, messageTimeout, func() { to.CloseWithError(os.ErrDeadlineExceeded) })
+	arrival := room.Receive(from, messageBytes, messageTimeout, func() { to.CloseWithError(os.ErrDeadlineExceeded) })
 	defer arrival.Stop()
 
 	go func() {
@@ -74,6 +89,10 @@ func TestASlowSenderYieldsOnlyToOthers(t *testing.T) {
 		take(t, g, modest, 0)
 		take(t, g, modest, patience)
 	}
+	comesLater := func(t *testing.T, g *Gate) {
+		time.Sleep(9 * time.Second)
+		keptOut(t, g)
+	}
 	turnedAway := func(who Caller) rival {
 		return func(t *testing.T, g *Gate) {
 			take(t, g, modest, 0)
@@ -96,6 +115,7 @@ func TestASlowSenderYieldsOnlyToOthers(t *testing.T) {
 		{"a short pause while another is turned away", pauses(short), turnedAway(Caller{Address: "third"}), ""},
 		{"a long pause while another waits for its own share", pauses(long), overItsShare, ""},
 		{"a long pause while another is refused for its own share", pauses(long), turnedAway(modest), ""},
+		{"a long pause that has ended before another is kept out", resumes, comesLater, ""},
 		{"fast enough while another is kept out", trickles(200), keptOut, ""},
 
 		{"a long pause while the same caller waits", pauses(long), sameCaller, catalog.Busy},
@@ -121,32 +141,43 @@ func TestASlowSenderYieldsOnlyToOthers(t *testing.T) {
 func TestAHealthyUploadOutlastsAQueueOfHungOnes(t *testing.T) {
 	const patience = 7 * time.Second
 
-	synctest.Test(t, func(t *testing.T) {
-		g := &Gate{Size: messageBytes}
+	for _, tt := range []struct {
+		name   string
+		send   sender
+		rounds int // how many times the hung uploads fill the gate
+	}{
+		{"they hang at their start", hangs, 7},
+		{"they hang half-way", pauses(messageTimeout), 3},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := &Gate{Size: messageBytes}
 
-		var hung sync.WaitGroup
-		for range 3 {
-			hung.Go(func() { upload(t, g, greedy, patience, pauses(messageTimeout)) })
-		}
-		synctest.Wait()
+				var hung sync.WaitGroup
+				for range tt.rounds {
+					hung.Go(func() { upload(t, g, greedy, patience, tt.send) })
+				}
+				synctest.Wait()
 
-		if got := upload(t, g, greedy, patience, pauses(0)); got != "" {
-			t.Errorf("the healthy upload ends with the code %q", got)
-		}
-		hung.Wait()
-		time.Sleep(messageTimeout)
-	})
+				if got := upload(t, g, greedy, patience, pauses(0)); got != "" {
+					t.Errorf("the healthy upload ends with the code %q", got)
+				}
+				hung.Wait()
+				time.Sleep(messageTimeout)
+			})
+		})
+	}
 }
 
 func TestASenderIsNotBlamedForASlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &Gate{Size: messageBytes}
-		leave, _ := g.Enter(t.Context(), greedy, messageBytes, 0)
-		defer leave()
+		room, _ := g.Reserve(t.Context(), greedy, messageBytes, 0)
+		defer room.Leave()
 		go g.Enter(t.Context(), modest, messageBytes, time.Minute)
 
 		from, to := io.Pipe()
-		arrival := g.Receive(greedy, from, messageBytes, messageTimeout, func() { to.CloseWithError(os.ErrDeadlineExceeded) })
+		arrival := room.Receive(from, messageBytes, messageTimeout, func() { to.CloseWithError(os.ErrDeadlineExceeded) })
 		defer arrival.Stop()
 
 		// The agent does not read for 20 s. The sender then takes half a second to go on.

@@ -16,9 +16,10 @@ const (
 // refusalMemory is how long a refusal counts as demand. At some gates nobody waits, so refusals are the only sign of it.
 const refusalMemory = time.Second
 
-// demandOn considers only work that could use the holder's room. That leaves out other callers who have used up their
+// demand considers only work that could use the holder's room. That leaves out other callers who have used up their
 // own shares, because they would have to wait even at an otherwise empty gate.
-func (g *Gate) demandOn(holder Caller) demand {
+func (r *Room) demand() demand {
+	g := r.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
@@ -27,7 +28,7 @@ func (g *Gate) demandOn(holder Caller) demand {
 	if now.Sub(g.refusedAt) < refusalMemory {
 		found = wanted
 	}
-	if own := g.shares[holder]; own != nil && now.Sub(own.refusedAt) < refusalMemory {
+	if own := g.shares[r.holder]; own != nil && now.Sub(own.refusedAt) < refusalMemory {
 		found = wanted
 	}
 	if g.waiting == 0 {
@@ -40,7 +41,7 @@ func (g *Gate) demandOn(holder Caller) demand {
 		}
 
 		first := s.queue[0]
-		if who != holder && !g.fitsShare(s, first.size) {
+		if who != r.holder && !g.fitsShare(s, first.size) {
 			continue
 		}
 		if !now.Before(first.urgentAt) {

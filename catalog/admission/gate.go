@@ -81,6 +81,7 @@ func (g *Gate) Enter(ctx context.Context, who Caller, size int, patience time.Du
 // Reserve is like Enter, for work that may turn out to be smaller.
 func (g *Gate) Reserve(ctx context.Context, who Caller, size int, patience time.Duration) (*Room, error) {
 	size = max(min(size, g.perCaller()), 1)
+	room := &Room{gate: g, holder: who, size: size}
 
 	var w *waiter
 	var err error
@@ -97,12 +98,14 @@ func (g *Gate) Reserve(ctx context.Context, who Caller, size int, patience time.
 		}
 	})
 	if w != nil {
+		began := time.Now()
 		err = g.await(ctx, who, w, patience)
+		room.waited = time.Since(began)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &Room{gate: g, holder: who, size: size}, nil
+	return room, nil
 }
 
 func (g *Gate) await(ctx context.Context, who Caller, w *waiter, patience time.Duration) (err error) {

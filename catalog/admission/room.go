@@ -1,10 +1,13 @@
 package admission
 
+import "time"
+
 // A Room is the part of a gate that one piece of work holds. It is not safe for concurrent use.
 type Room struct {
 	gate   *Gate
 	holder Caller
 	size   int
+	waited time.Duration // in the queue
 }
 
 // Shrink gives back all room above size. It is for work that had to reserve the most that it might need.

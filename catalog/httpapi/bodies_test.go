@@ -71,6 +71,7 @@ func TestBodiesWithManyValuesWaitForRoom(t *testing.T) {
 		idle, full       int // the status while the gate is empty, and while it is full
 	}{
 		{"an ordinary registration", register, serviceWithChecks("web", 3, ttl), 200, 200},
+		{"a short body that may have many repeats", register, serviceWithChecks(strings.Repeat("x", 2000), 10, ttl), 200, 429},
 		{"1,500 checks", register, serviceWithChecks("web", 1500, ttl), 200, 429},
 		{"checks that repeat a long ID", register, serviceWithChecks(strings.Repeat("x", 20_000), 20, ttl), 200, 429},
 		{"more repeats than fit an entry", register, serviceWithChecks(strings.Repeat("x", 20_000), 300, ttl), 413, 429},

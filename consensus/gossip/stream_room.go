@@ -83,8 +83,7 @@ func (c *gatedConn) admit() (io.Reader, error) {
 
 	// Half of the stream's time is left for the exchange itself.
 	gate, timeout := c.by.room, c.by.streamTimeout
-	sender := admission.Caller{Address: hostOf(c.RemoteAddr())}
-	leave, err := gate.Enter(c.ctx, sender, size, timeout/2)
+	room, err := gate.Reserve(c.ctx, admission.Caller{Address: hostOf(c.RemoteAddr())}, size, timeout/2)
 	if admission.IsRefusal(err) {
 		c.by.log.throttled("room", slog.LevelWarn, "gossip refused: too many large messages at once", "address", c.RemoteAddr().String())
 	}
@@ -92,10 +91,10 @@ func (c *gatedConn) admit() (io.Reader, error) {
 		return nil, err
 	}
 
-	arrival := gate.Receive(sender, rest, size, timeout, func() { _ = c.SetReadDeadline(time.Now()) })
+	arrival := room.Receive(rest, size, timeout, func() { _ = c.SetReadDeadline(time.Now()) })
 	c.release = func() {
 		arrival.Stop()
-		leave()
+		room.Leave()
 	}
 	return io.MultiReader(&header, arrival), nil
 }

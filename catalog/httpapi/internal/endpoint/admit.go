@@ -23,7 +23,7 @@ func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) err
 	return err
 }
 
-// reserve is like enter, for a size that may turn out to be too high.
+// reserve is like enter, and returns the room.
 func (r *Request) reserve(g *admission.Gate, size int, patience time.Duration) (*admission.Room, error) {
 	room, err := g.Reserve(r.Context(), r.caller(), size, patience)
 	if err == nil {

@@ -63,14 +63,13 @@ func (r *Request) waitThenRead(in io.Reader) ([]byte, error) {
 		return start, bodyError(err)
 	}
 
-	gate := &r.d.Admission.Bodies
-	room, err := r.reserve(gate, r.expectedBytes(), r.d.holdTimeout())
+	room, err := r.reserve(&r.d.Admission.Bodies, r.expectedBytes(), r.d.holdTimeout())
 	if err != nil {
 		return nil, err
 	}
 
 	_ = r.control.SetReadDeadline(time.Now().Add(BodyTimeout))
-	rest := r.receive(gate, in)
+	rest := r.receive(room, in)
 	defer rest.Stop()
 
 	if r.ContentLength > 0 {
@@ -101,18 +100,18 @@ func (r *Request) readThenWait(in io.Reader) ([]byte, error) {
 // each other, because one that finds no more room is refused at once.
 func (r *Request) readAhead(start []byte, in io.Reader) ([]byte, error) {
 	gate := &r.d.Admission.ReadAhead
-	takeRoom := func(size int) error { return r.enter(gate, size, 0) }
-	if err := takeRoom(max(int(r.ContentLength), len(start))); err != nil {
+	room, err := r.reserve(gate, max(int(r.ContentLength), len(start)), 0)
+	if err != nil {
 		return nil, err
 	}
 
-	rest := r.receive(gate, in)
+	rest := r.receive(room, in)
 	defer rest.Stop()
 
 	if r.ContentLength > 0 {
 		return readAnnounced(start, rest, r.expectedBytes())
 	}
-	return readInPieces(start, rest, takeRoom)
+	return readInPieces(start, rest, func(size int) error { return r.enter(gate, size, 0) })
 }
 
 // expectedBytes returns the most that the body can have.
@@ -124,9 +123,9 @@ func (r *Request) expectedBytes() int {
 }
 
 // receive returns the rest of a body that has room at a gate. The caller must stop the arrival.
-func (r *Request) receive(gate *admission.Gate, in io.Reader) *admission.Arrival {
+func (r *Request) receive(room *admission.Room, in io.Reader) *admission.Arrival {
 	abort := func() { _ = r.control.SetReadDeadline(time.Now()) }
-	return gate.Receive(r.caller(), in, r.expectedBytes(), BodyTimeout, abort)
+	return room.Receive(in, r.expectedBytes(), BodyTimeout, abort)
 }
 
 // readAnnounced completes a body whose size is known.

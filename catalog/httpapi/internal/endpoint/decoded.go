@@ -9,36 +9,26 @@ const (
 	smallDecoded = 256 << 10
 )
 
-// AwaitRoomToDecode waits until there is memory for the values of the JSON body, unless they are few. The request keeps
-// that room until its handler returns. The error is Busy.
+// AwaitRoomToDecode waits until there is memory for the values of the JSON body, and for the most extra bytes that the
+// handler may derive from them. The request keeps that room until its handler returns. The error is Busy.
 //
 // Decode calls it, and only the first call takes room. So a handler has to call it only if it has a decoder of its own, or
-// will call AwaitRoomToDerive. mostDerived is the most that it will ask for there. That room is taken now, because
-// requests that hold room while they wait for more would block each other.
-func (r *Request) AwaitRoomToDecode(mostDerived int) error {
-	size := decodedSize(r.Body)
+// needs extra bytes.
+func (r *Request) AwaitRoomToDecode(mostExtra int) (err error) {
+	size := decodedSize(r.Body) + mostExtra
 	if size <= smallDecoded || r.decodedRoom != nil {
 		return nil
 	}
-	return r.enterDecoded(size + mostDerived)
-}
 
-// AwaitRoomToDerive waits until there is memory for the decoded body, and for the bytes that the handler is about to
-// derive from it. If AwaitRoomToDecode has taken more than that, the rest is given back. The error is Busy.
-func (r *Request) AwaitRoomToDerive(derived int) error {
-	size := decodedSize(r.Body) + derived
-	switch {
-	case r.decodedRoom != nil:
-		r.decodedRoom.Shrink(size)
-	case size > smallDecoded:
-		return r.enterDecoded(size)
-	}
-	return nil
-}
-
-func (r *Request) enterDecoded(size int) (err error) {
 	r.decodedRoom, err = r.d.Admission.Decoded.Reserve(r.Context(), r.caller(), size, r.d.holdTimeout())
 	return err
+}
+
+// ShrinkDecoded gives back the surplus room, once the handler knows how many extra bytes it really needs.
+func (r *Request) ShrinkDecoded(extra int) {
+	if r.decodedRoom != nil {
+		r.decodedRoom.Shrink(decodedSize(r.Body) + extra)
+	}
 }
 
 // ReleaseDecoded gives the room back before the handler returns. It does nothing if the request holds none.
