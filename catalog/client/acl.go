@@ -80,7 +80,8 @@ func (c *Client) ExpandedToken(ctx context.Context, accessor string, q Query) (a
 // CloneToken creates a token with the permissions of another. An empty description copies the original's.
 func (c *Client) CloneToken(ctx context.Context, accessor, description string, q Query) (acl.Token, error) {
 	path := aclPath + "token/" + accessor + "/clone"
-	return sendJSON[acl.Token](ctx, c, apiCall{method: http.MethodPut, path: path, query: q.values()}, struct{ Description string }{description})
+	call := apiCall{method: http.MethodPut, path: path, query: q.values(), otherToken: true}
+	return sendJSON[acl.Token](ctx, c, call, struct{ Description string }{description})
 }
 
 // Templates returns the templated policies by name.

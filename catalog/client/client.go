@@ -150,7 +150,7 @@ func (c *Client) Addr() string { return c.addr }
 // with a token. Without a token, it reports whether the default policy is deny.
 func (c *Client) ResultsHidden() bool { return c.hidden.Load() }
 
-// TokenUnknown reports whether the agent has refused a request of this client with "ACL not found".
+// TokenUnknown reports whether the agent has refused a request of this client because it does not know the token.
 func (c *Client) TokenUnknown() bool { return c.unknown.Load() }
 
 // Close closes idle connections.
@@ -164,6 +164,7 @@ type apiCall struct {
 	body                    []byte
 	okStatus                int  // a status outside 200..299 that also counts as success; 0: none
 	errorLines              bool // a 400 has a line for each mistake
+	otherToken              bool // "ACL not found" may mean a token that the request names, instead of the caller's
 }
 
 // fullPath returns the unescaped path.
@@ -218,7 +219,7 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 	if err != nil {
 		return nil, c.transportError(ctx, call, err)
 	}
-	if resp.StatusCode == http.StatusForbidden && strings.TrimSpace(text) == acl.ErrNotFound.Error() {
+	if resp.StatusCode == http.StatusForbidden && !call.otherToken && strings.TrimSpace(text) == acl.ErrNotFound.Error() {
 		c.unknown.Store(true)
 	}
 	return nil, &Error{

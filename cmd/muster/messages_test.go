@@ -55,13 +55,14 @@ func TestAnUnreadableFlagValueGetsAdvice(t *testing.T) {
 }
 
 func TestAnUnknownTokenIsExplained(t *testing.T) {
-	const refusal = "403 ACL not found"
+	const refusal, missing = "403 ACL not found", "00000000-0000-4000-8000-000000000009"
 	agent := consoletest.NewAgent(t, map[string]string{
-		"GET /v1/agent/self": refusal,
-		"GET /v1/kv/a":       refusal,
-		"GET /v1/acl/tokens": refusal,
-		"POST /v1/acl/login": refusal,
-		"GET /v1/kv/secret":  "403 Permission denied",
+		"GET /v1/agent/self":                      refusal,
+		"PUT /v1/acl/token/" + missing + "/clone": refusal,
+		"GET /v1/kv/a":                            refusal,
+		"GET /v1/acl/tokens":                      refusal,
+		"POST /v1/acl/login":                      refusal,
+		"GET /v1/kv/secret":                       "403 Permission denied",
 	})
 	file := filepath.Join(consoletest.WriteFiles(t, map[string]string{"token": "mistyped"}), "token")
 
@@ -79,12 +80,17 @@ func TestAnUnknownTokenIsExplained(t *testing.T) {
 		{name: "no token", args: "kv get a", source: "the agent's setting acl.tokens.default"},
 		{name: "a command that words errors as Consul does", args: "acl token list -token mistyped", source: "-token."},
 		{name: "a command that prints its own report", args: "doctor -token mistyped", source: "-token."},
+		{name: "a clone of a missing token", args: "acl token clone -token good -accessor-id " + missing},
 		{name: "a known token", args: "kv get -token mistyped secret"},
 		{name: "a login with an unknown method", args: "login -method m -bearer-token-file " + file + " -token-sink-file " + file + ".new"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			env := map[string]string{"MUSTER_HTTP_ADDR": agent.Addr, tt.variable: tt.value}
 			_, stderr, code := consoletest.Run(t, program, "", env, consoletest.SplitArgs(tt.args)...)
+
+			if strings.Contains(stderr, "no answer for") {
+				t.Fatalf("the command sends another request: %s", stderr)
+			}
 
 			_, source, _ := strings.Cut(stderr, "\nThe token came from ")
 			if code != 1 || !strings.HasPrefix(source, tt.source) || (source == "") != (tt.source == "") {
