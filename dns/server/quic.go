@@ -179,6 +179,7 @@ func (b *quicBinding) close() {
 func (s *Server) serveStreams(c *clientConn, l *quicLink, conn *quic.Conn) {
 	defer context.AfterFunc(l.open, func() { _ = conn.CloseWithError(doqNoError, "") })()
 	var replies sync.WaitGroup
+	hasStalled := false // a stream that was shed did not end in time
 	for {
 		stream, err := s.nextStream(c, l, conn)
 		if err != nil {
@@ -186,7 +187,11 @@ func (s *Server) serveStreams(c *clientConn, l *quicLink, conn *quic.Conn) {
 			break
 		}
 		if !s.enterStream(c) {
-			s.shedStream(c, conn, stream)
+			stream.CancelWrite(doqExcessiveLoad)
+			if hasStalled || !s.dropQuery(c, conn, stream) {
+				hasStalled = true
+				stream.CancelRead(doqExcessiveLoad)
+			}
 			continue
 		}
 		if !s.conns.begin(c) {
@@ -251,18 +256,23 @@ func (s *Server) serveStream(c *clientConn, conn *quic.Conn, stream *quic.Stream
 	s.log.Debug("dns reply not sent", "client", c.client, "error", err)
 }
 
-// shedStream ends a stream for which there is no room, and leaves the connection open.
+// dropQuery reads the query of a stream for which there is no room. It returns false if the query stalls.
 //
-// It must not cancel the reading, because a client treats STOP_SENDING as fatal for its whole connection (RFC 9250
-// section 4.3.3). But a stream counts against the client's limit until it has been read, so the query is read and
-// dropped. The connection's next stream waits for that, since there is no room for another goroutine either.
-func (s *Server) shedStream(c *clientConn, conn *quic.Conn, stream *quic.Stream) {
-	stream.CancelWrite(doqExcessiveLoad)
+// Cancelling the reading is the last resort, because a client treats STOP_SENDING as fatal for its whole connection (RFC
+// 9250 section 4.3.3). But a stream counts against the client's limit until it has been read. The connection's next
+// streams wait meanwhile, with their data in memory, since there is no room for another goroutine either. So the query
+// gets only a small part of the usual time, and the caller does not wait again for a client that has stalled.
+func (s *Server) dropQuery(c *clientConn, conn *quic.Conn, stream *quic.Stream) (ended bool) {
+	_ = stream.SetReadDeadline(time.Now().Add(c.limits.Read / 20)) // setting a deadline never fails
 
-	_ = stream.SetReadDeadline(time.Now().Add(c.limits.Read)) // setting a deadline never fails
-	if _, err := readStream(stream); err != nil {
+	_, err := readStream(stream)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return false
+	}
+	if err != nil {
 		s.refuseStream(conn, stream, err)
 	}
+	return true
 }
 
 // refuseStream handles a stream without a valid query. If the client cancelled it, only the stream ends; otherwise the

@@ -125,3 +125,45 @@ func TestQUICShedsAStreamWithoutStopSending(t *testing.T) {
 		_ = stream.Close()
 	}
 }
+
+func TestQUICServesAConnectionWhoseShedStreamStalls(t *testing.T) {
+	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), withOneConn)
+	conn := dialQUIC(t, s, cfg)
+
+	query := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
+	query[0], query[1] = 0, 0 // the ID
+
+	// A query is not complete until its stream is closed.
+	stall := func() *quic.Stream {
+		stream, err := conn.OpenStream()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = stream.SetDeadline(time.Now().Add(testwait.Timeout))
+		_, _ = stream.Write(framed(query)) // reading shows any error
+		return stream
+	}
+
+	var admitted []*quic.Stream
+	for range streamsOfOneConn {
+		admitted = append(admitted, stall())
+	}
+
+	// The server buffers the data of each stream until it sheds it, so the first must not hold up the others.
+	for n, stream := range []*quic.Stream{stall(), stall(), stall()} {
+		_, err := io.ReadAll(stream)
+		if refusal, is := errors.AsType[*quic.StreamError](err); !is || refusal.ErrorCode != 4 {
+			t.Fatalf("stream %d without room ends with %v, want DOQ_EXCESSIVE_LOAD", n, err)
+		}
+	}
+
+	for _, stream := range admitted {
+		_ = stream.Close()
+		if _, err := io.ReadAll(stream); err != nil {
+			t.Fatalf("a stream that had room ends with %v", err)
+		}
+	}
+	if reply, err := roundTrip(t, conn, framed(query)); err != nil || len(reply) == 0 {
+		t.Fatalf("once there is room again, a query gets %d octets and %v", len(reply), err)
+	}
+}
