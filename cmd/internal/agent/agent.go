@@ -131,7 +131,7 @@ type Agent struct {
 	addresses   *address.Watcher    // nil: the agent does not move
 	clones      *cluster.CloneWatch // nil on servers and enrolled hosts
 	current     chan struct{}       // closed when the catalog has caught up with the cluster
-	mayServe    chan struct{}       // closed when [Agent.awaitCatalogAfterBoot] has returned
+	mayServe    chan bool           // gets one value, after any wait for a boot: whether DNS starts
 	settled     chan struct{}       // see [startingReadiness]
 
 	// This node's services and checks.
@@ -202,7 +202,7 @@ func New(cfg config.Config, opts Options) (*Agent, error) {
 	a := &Agent{
 		opts: opts, started: time.Now(), moves: make(chan Move, 1),
 		done: make(chan struct{}), current: make(chan struct{}), settled: make(chan struct{}),
-		mayServe: make(chan struct{}),
+		mayServe: make(chan bool, 1),
 	}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {

@@ -1,11 +1,14 @@
 package agent
 
 import (
+	"context"
 	"os"
 	"testing"
 	"time"
 
 	"muster/catalog/pkg/checkedjson"
+	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 )
 
 const (
@@ -134,6 +137,123 @@ func TestWhoWaitsWithoutServers(t *testing.T) {
 				}
 				a = started
 				a.stop()
+			}
+		})
+	}
+}
+
+// startWithoutAddress starts a stopped agent again, on a host that lacks its address.
+func startWithoutAddress(t *virtualT, stopped *testAgent) *testAgent {
+	again := stopped.setup
+	again.after = stopped
+	again.tweak = func(cfg *config.Config) { cfg.NoAddress = "the host has no address" }
+
+	a := again.start(t)
+	a.tweak = nil // for the agent that replaces it
+	return a
+}
+
+func TestABootWithoutAnAddress(t *testing.T) {
+	boot := func(t *virtualT) *testAgent {
+		a := startDatabaseCluster(t, singlePrimaryFile).by["c1"]
+		a.stop()
+		if err := bootHost(a); err != nil {
+			t.Fatal(err)
+		}
+		t.split("c1")
+		return startWithoutAddress(t, a)
+	}
+	wantAnswerAfter := func(t *virtualT, a *testAgent, want time.Duration) {
+		t.Helper()
+		began := time.Now()
+		answer := a.lookup("primary.db.service.consul")
+		if took := time.Since(began); answer != "192.0.2.1" || (took-want).Abs() > 200*time.Millisecond {
+			t.Errorf("got %q after %v, want the saved answer after %v", answer, took, want)
+		}
+	}
+
+	runInVirtualTime(t, "DNS waits, but not again after a restart", func(t *virtualT) {
+		a := boot(t)
+		wantAnswerAfter(t, a, maxBootWait)
+
+		a.stop()
+		wantAnswerAfter(t, startWithoutAddress(t, a), 0)
+	})
+
+	for name, row := range map[string]struct{ addressAfter, wait time.Duration }{
+		"an early address continues the wait": {addressAfter: 3 * time.Second, wait: time.Second},
+		"a late address begins a new wait":    {addressAfter: time.Minute, wait: maxBootWait},
+	} {
+		runInVirtualTime(t, name, func(t *virtualT) {
+			a := boot(t)
+			time.Sleep(row.addressAfter)
+			a.stop()
+
+			if _, _, took := firstAnswer(t, a); (took - row.wait).Abs() > 200*time.Millisecond {
+				t.Errorf("the agent with the address answers after %v, want %v", took, row.wait)
+			}
+		})
+	}
+}
+
+// On a read-only disk, the record of an earlier boot stays for ever.
+func TestInheritedSocketsProveARestart(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		a := startDatabaseCluster(t, singlePrimaryFile).by["c1"]
+		a.stop()
+		if err := bootHost(a); err != nil {
+			t.Fatal(err)
+		}
+		t.split("c1")
+
+		again := a.setup
+		again.after = a
+		restarted, err := again.make(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		restarted.opts.PreviousSockets = []*os.File{nil} // after New, because the virtual network has no files
+
+		began := time.Now()
+		if err := restarted.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the restart takes %v", took)
+		}
+	})
+}
+
+// announcingHost announces one change of its addresses.
+type announcingHost struct{ hostaddr.Host }
+
+func (announcingHost) Watch(_ context.Context, changed func()) error {
+	changed()
+	return nil
+}
+
+func TestOnlyTheLastAddressMovesABootingAgentAtOnce(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*config.Config)
+		moves  bool
+	}{
+		"the last address": {change: func(*config.Config) {}, moves: true},
+		"another address":  {change: func(cfg *config.Config) { cfg.AdvertiseAddr = cfg.AdvertiseAddr.Next() }},
+		"no address":       {change: func(cfg *config.Config) { cfg.NoAddress = "the host has no address" }},
+	} {
+		runInVirtualTime(t, name, func(t *virtualT) {
+			change := func(cfg *config.Config) { cfg.NoAddress = "the host has no address" }
+			a, err := setup{client: true, dataDir: t.TempDir(), tweak: func(cfg *config.Config) { change(cfg) }}.make(t)
+			if err != nil {
+				t.Fatal(err)
+			}
+			a.opts.Host = announcingHost{}
+			a.buildAddressWatch(a.config())
+
+			change = row.change
+			a.moveWhenAddressReturns(t.Context())
+			if moves := len(a.Moves()) > 0; moves != row.moves {
+				t.Errorf("the agent moves: %v, want %v", moves, row.moves)
 			}
 		})
 	}

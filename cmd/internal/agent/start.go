@@ -96,7 +96,6 @@ func (a *Agent) Start() error {
 		a.role.startDNS()
 	}
 	a.awaitCatalogAfterBoot()
-	close(a.mayServe)
 	a.logDNSAddrs()
 	a.cfgFiles.Started()
 	if arrival := config.NewArrival(a.config()); arrival != nil {
@@ -273,8 +272,9 @@ func (a *Agent) serveDNS(ctx context.Context) {
 	for began := time.Now(); !a.node.Ready() && time.Since(began) < loadTimeout && ctx.Err() == nil; {
 		_ = wait.Sleep(ctx, 5*time.Millisecond)
 	}
-	<-a.mayServe
-	a.dns.Start()
+	if <-a.mayServe {
+		a.dns.Start()
+	}
 }
 
 func (a *Agent) logDNSAddrs() {
