@@ -42,8 +42,9 @@ type fakeConsul struct {
 
 // identity is what an agent says about itself.
 type identity struct {
-	leader   string
-	isMuster bool
+	leader      string
+	isMuster    bool
+	hidesLeader bool // as with http_config.block_endpoints
 }
 
 // ourServers stands for the raft configuration of the muster cluster that syncs.
@@ -144,6 +145,8 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	key, isKey := strings.CutPrefix(r.URL.Path, kvRoute)
 	switch {
+	case r.URL.Path == "/v1/status/leader" && self.hidesLeader:
+		http.Error(w, "Endpoint is blocked by agent configuration", http.StatusForbidden)
 	case r.URL.Path == "/v1/status/leader":
 		io.WriteString(w, strconv.Quote(self.leader))
 	case r.URL.Path == "/v1/health/live" && self.isMuster:

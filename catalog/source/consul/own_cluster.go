@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"muster/catalog/client"
@@ -19,7 +20,7 @@ import (
 var errOwnCluster = errors.New("an agent of this muster cluster answers at consul.address, in place of Consul: " +
 	"set consul.address on all servers to a host that still runs Consul, and reload them")
 
-var errLeaderless = errors.New("a muster agent without a leader answers at consul.address: " +
+var errLeaderless = errors.New("a muster agent that names no leader answers at consul.address: " +
 	"if it has replaced Consul's agent, set consul.address on all servers to a host that still runs Consul")
 
 // ownServers returns the raft addresses of this cluster's servers.
@@ -27,8 +28,9 @@ type ownServers func() []string
 
 // checkOtherSide returns an error unless the agent is known to belong to another cluster, of Consul or of muster.
 func (servers ownServers) checkOtherSide(ctx context.Context, agent *client.Client) error {
+	// http_config.block_endpoints or a proxy may refuse this route. The leader then counts as unknown.
 	leader, err := agent.Leader(ctx)
-	if err != nil {
+	if err != nil && !isRefusal(err) {
 		return fmt.Errorf("ask for Consul's leader: %w", err)
 	}
 
@@ -41,13 +43,19 @@ func (servers ownServers) checkOtherSide(ctx context.Context, agent *client.Clie
 	isMuster, err := IsMuster(ctx, agent)
 	switch {
 	case err != nil:
-		return fmt.Errorf("ask whether the agent is Consul's: %w", err)
+		return fmt.Errorf("ask /v1/health/live whether the agent is Consul's: %w", err)
 	case !isMuster:
 		return nil
 	case leader == "":
 		return errLeaderless
 	}
 	return errOwnCluster
+}
+
+// isRefusal reports whether a request was answered with a status that means that its route is closed.
+func isRefusal(err error) bool {
+	answer, is := errors.AsType[*client.Error](err)
+	return is && answer.Status < http.StatusInternalServerError
 }
 
 // IsMuster tells muster's agents from Consul's. Both have the same default address.

@@ -66,6 +66,7 @@ func TestCopiesStayWhenOwnAgentReplacesConsul(t *testing.T) {
 		{name: "the index falls", agent: ownAgent, inConsul: 100},
 		{name: "the agent names a former leader", agent: identity{leader: ourServers()[1], isMuster: true}, inMuster: 100},
 		{name: "the agent has no leader", agent: identity{isMuster: true}, inMuster: 100},
+		{name: "the agent hides its leader", agent: identity{isMuster: true, hidesLeader: true}, inMuster: 100},
 		{name: "the sync starts afterwards", agent: ownAgent, newLeader: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -111,6 +112,7 @@ func TestOtherClustersAreCopied(t *testing.T) {
 		"another muster":                       {leader: "10.1.0.1:8310", isMuster: true},
 		"a Consul with our leader's address":   {leader: ourServers()[0]},
 		"a Consul that has just lost its lead": {},
+		"a Consul that blocks /v1/status":      {hidesLeader: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
