@@ -3,8 +3,10 @@ package main
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/fstest"
 
@@ -66,6 +68,50 @@ func TestDryRunReadsAsTheAgentsUser(t *testing.T) {
 				t.Errorf("%v: exit code %d, want 1 and %q\n%s%s", c.private, code, want, stdout, stderr)
 			}
 		}
+	}
+}
+
+// In some containers, root may not change its groups. The test runs itself again in such a user namespace.
+func TestDryRunWarnsIfRootCannotActAsTheAgentsUser(t *testing.T) {
+	t.Parallel()
+	const agentUser = 54321
+	if os.Getenv("MUSTER_TEST_CONFINED") == "" {
+		runConfined(t, agentUser)
+		return
+	}
+
+	running := consoletest.NewAgent(t, map[string]string{
+		"GET /v1/agent/self":     `200 {"Config": {"NodeName": "h1"}, "DebugConfig": {}}`,
+		"GET /v1/agent/services": `200 {}`,
+		"GET /v1/agent/checks":   `200 {}`,
+	})
+	consul := t.TempDir()
+	data := t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(consul, "services"), 0o700), os.Chown(data, agentUser, agentUser)); err != nil {
+		t.Fatal(err)
+	}
+
+	stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": running.Addr},
+		"agent", "-dry-run", "-adopt-consul", consul, "-bind", "127.0.0.1", "-node", "h1", "-data-dir", data)
+
+	if code != 0 || !strings.Contains(stdout, "Losses: 0") || !strings.Contains(stderr, "Warning: cannot read files as") {
+		t.Errorf("exit code %d, want 0 with a warning and no loss\n%s%s", code, stdout, stderr)
+	}
+}
+
+// runConfined runs the test in a user namespace that has the IDs up to lastID, and forbids setgroups.
+func runConfined(t *testing.T, lastID int) {
+	ids := []syscall.SysProcIDMap{{Size: lastID + 1}}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), "MUSTER_TEST_CONFINED=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids}
+
+	output, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		t.Skip("needs root and user namespaces:", err)
+	}
+	if err != nil {
+		t.Errorf("%v\n%s", err, output)
 	}
 }
 

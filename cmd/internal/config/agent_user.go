@@ -9,10 +9,19 @@ type AgentUser struct {
 	differs bool // from the caller
 }
 
-// UserOf returns the user of the agent that has this data directory.
-func UserOf(dataDir string) AgentUser {
+// UserOf returns the user of the agent that has this data directory. In some containers, root may not act as another
+// user. The error then says so, and the result stands for the caller.
+func UserOf(dataDir string) (AgentUser, error) {
 	account, found := agentAccount(dataDir)
-	return AgentUser{account: account, differs: found}
+	if !found {
+		return AgentUser{}, nil
+	}
+
+	user := AgentUser{account: account, differs: true}
+	if err := user.Run(func() {}); err != nil {
+		return AgentUser{}, err
+	}
+	return user, nil
 }
 
 // String names the user in a sentence.
@@ -31,7 +40,7 @@ func (u AgentUser) Run(f func()) error {
 	}
 
 	if err := u.account.impersonate(f); err != nil {
-		return fmt.Errorf("read files as %s: %w", u, err)
+		return fmt.Errorf("cannot read files as %s: %w", u, err)
 	}
 	return nil
 }

@@ -33,13 +33,17 @@ func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consu
 		return nil, fmt.Errorf("this agent has adopted before, and would adopt nothing: to adopt again, delete %s in %s", config.AdoptedFile, cfg.DataDir)
 	}
 
-	user := config.UserOf(cfg.DataDir)
-	obstacles, err := user.Obstacles(load, cfg.Origin.Files)
+	r := &Rehearsal{}
+	user, err := config.UserOf(cfg.DataDir)
+	if err != nil {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("%v. To see whether that user can read them, run the dry run as that user", err))
+	}
+
+	r.Losses, err = user.Obstacles(load, cfg.Origin.Files)
 	if err != nil {
 		return nil, err
 	}
 
-	r := &Rehearsal{Losses: obstacles}
 	old, err := r.readConsulData(cfg.AdoptConsul, user)
 	if err != nil {
 		return nil, err
