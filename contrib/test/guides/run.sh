@@ -29,7 +29,7 @@ for host in "${hosts[@]}"; do
 done
 
 # Each part builds on those before it.
-for part in start web databases tools; do
+for part in start web databases tools boot; do
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/guides/$part.sh"
 done
