@@ -98,6 +98,7 @@ func TestServersHaveEqualDigests(t *testing.T) {
 				rows, was := persisted(t, first), digestOf(t, first, first.Applied())
 				index, c := first.Applied()+rapid.Uint64Range(1, 2).Draw(t, "gap"), drawForState(t, first.Snapshot())
 				_, _ = first.Apply(index, logged(t, c)) // failures are part of the test
+				checkInvariants(t, first.Snapshot())
 				batch, want[index] = append(batch, LogEntry{Index: index, Command: logged(t, c)}), digestOf(t, first, index)
 				now := want[index]
 				now.Index = was.Index

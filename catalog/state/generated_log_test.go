@@ -17,25 +17,43 @@ import (
 	"muster/catalog/pkg/testsize"
 )
 
-// Old and new servers apply the same log, so a faster way to apply a command must have exactly the old effects. The file
-// has what the code of 0.8.0 made of each generated log. If this test fails, change the code, and neither the file nor the
-// generator.
+// Old and new servers apply the same log, so a faster way to apply a command must have exactly the old effects. The files
+// have what the code of 0.8.0 made of each generated log. If this test fails, change the code, and neither the files nor the
+// generators.
 func TestGeneratedLogsHaveTheReleasedEffects(t *testing.T) {
-	recorded, err := os.ReadFile("testdata/generated_logs.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	for _, tc := range []struct {
+		name string
+		file string
+		play logPlayer
+		logs int
+	}{
+		{"varied", "testdata/generated_logs.txt", playGeneratedLog, testsize.Pick(2, 9, 48)},
+		{"dense", "testdata/dense_logs.txt", playDenseLog, testsize.Pick(2, 8, 48)},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			recorded, err := os.ReadFile(tc.file)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-	for seed, want := range strings.Fields(string(recorded))[:testsize.Pick(2, 15, 48)] {
-		if got := sumOfGeneratedLog(t, seed); got != want {
-			t.Errorf("the effects of log %d have the checksum %s, but in 0.8.0 they had %s", seed, got, want)
-		}
+			for seed, want := range strings.Fields(string(recorded))[:tc.logs] {
+				if got := sumOfLog(t, tc.play, seed); got != want {
+					t.Errorf("the effects of log %d have the checksum %s, but in 0.8.0 they had %s", seed, got, want)
+				}
+			}
+		})
 	}
 }
 
-func sumOfGeneratedLog(t *testing.T, seed int) string {
+// A logPlayer passes each command of the log with a seed to a function that applies it.
+type logPlayer func(t *testing.T, seed int, applyOne func(*State, command.Command))
+
+func sumOfLog(t *testing.T, play logPlayer, seed int) string {
 	sum := sha256.New()
-	playGeneratedLog(t, seed, func(s *State, c command.Command) { applyAndDescribe(t, s, c, sum) })
+	play(t, seed, func(s *State, c command.Command) {
+		applyAndDescribe(t, s, c, sum)
+		checkInvariants(t, s.Snapshot())
+	})
 	return fmt.Sprintf("%x", sum.Sum(nil)[:8])
 }
 
@@ -105,7 +123,7 @@ type logGenerator struct {
 	aboutBrakes bool
 }
 
-func oneOf[T any](g logGenerator, choices ...T) T { return choices[g.IntN(len(choices))] }
+func oneOf[T any](g interface{ IntN(int) int }, choices ...T) T { return choices[g.IntN(len(choices))] }
 
 func (g logGenerator) rarely() bool       { return g.IntN(8) == 0 }
 func (g logGenerator) nodeName() string   { return oneOf(g, "a", "A", "b", "b", "c", "D") }

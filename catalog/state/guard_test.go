@@ -242,6 +242,7 @@ func TestGuardsAreReplicated(t *testing.T) {
 			steps = append(steps, LogEntry{Index: index, Command: c})
 			s.ApplyAll(steps[len(steps)-1:])
 			checkGuards(t, s.Snapshot())
+			checkInvariants(t, s.Snapshot())
 		}
 		again.ApplyAll(steps)
 		f.catchUp(t)

@@ -313,6 +313,7 @@ func TestHeldAreTheSelected(t *testing.T) {
 			}
 			_, _ = s.Apply(s.Applied()+1, c) // some fail
 			now := s.Snapshot()
+			checkInvariants(rt, now)
 			holds, _ := now.Holds()
 			for i := range now.Instances {
 				e, want := now.EntryOf(i), false

@@ -378,6 +378,7 @@ func TestStateAgainstModel(t *testing.T) {
 			}
 			log = append(log, c)
 			after := state.Snapshot()
+			checkInvariants(t, after)
 			if err := m.diff(after); err != nil {
 				t.Fatalf("after %T %+v: %v", c, c, err)
 			}

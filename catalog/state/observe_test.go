@@ -247,6 +247,7 @@ func TestObservationsHold(t *testing.T) {
 				s.Apply(i+1, &command.Deregister{Node: rapid.SampledFrom([]string{"n1", "n2", "n3"}).Draw(t, "gone")})
 			}
 			s.Apply(i+1, drawObserved(t))
+			checkInvariants(t, s.Snapshot())
 		}
 		snap := s.Snapshot()
 		for o := range tablesOf(snap).observations.rows(byID, nil) {

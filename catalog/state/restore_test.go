@@ -53,11 +53,9 @@ func restoreMany(t *testing.T, a *State) {
 	if err := b.Restore(bytes.NewReader(persistedBytes(t, a))); err != nil {
 		t.Fatal(err)
 	}
-	now := tablesOf(b.current.Load())
-	checkIndexes(t, "nodes", &now.nodes.packed)
-	checkIndexes(t, "instances", &now.instances.packed)
-	checkIndexes(t, "checks", &now.checks.packed)
-	checkIndexes(t, "keys", &now.keys)
+	for name, table := range tablesIn(tablesOf(b.Snapshot())) {
+		table.checkIndexes(t, name)
+	}
 	for _, c := range []command.Command{
 		&command.Deregister{Node: "node-7"}, &command.Deregister{Node: "node-8", ServiceID: "id-8"}, register("n", "new"),
 	} {
@@ -70,36 +68,11 @@ func restoreMany(t *testing.T, a *State) {
 	if !bytes.Equal(persistedBytes(t, a), persistedBytes(t, b)) {
 		t.Error("the restored state diverged")
 	}
-	checkIndexes(t, "instances", &tablesOf(b.current.Load()).instances.packed)
+	tablesOf(b.Snapshot()).instances.checkIndexes(t, "instances")
 }
 
 func register(node, id string) *command.Register {
 	return &command.Register{Node: catalog.Node{Name: node, Address: "192.0.2.1"}, Instance: &catalog.Instance{ID: id, Name: "svc-1", Weights: catalog.DefaultWeights}}
-}
-
-// checkIndexes checks every index of a table.
-func checkIndexes[T any](t *testing.T, name string, of *table[T]) {
-	t.Helper()
-	for i, x := range of.indexes {
-		want := 0
-		for row := range of.rows(byID, nil) {
-			if x.includes == nil || x.includes(row) {
-				want++
-			}
-		}
-		var last *T
-		got := 0
-		for row := range of.rows(i, nil) {
-			if last != nil && x.order(last, row) >= 0 {
-				t.Fatalf("%s: index %d is out of order", name, i)
-			}
-			last = row
-			got++
-		}
-		if got != want || got != of.by[i].Len() || want == 0 && i == byID {
-			t.Errorf("%s: index %d has %d rows, says %d, want %d", name, i, got, of.by[i].Len(), want)
-		}
-	}
 }
 
 // Restore accepts what Persist never writes: rows in any order, and duplicates.
@@ -126,7 +99,7 @@ func TestRestoreOfRowsOutOfOrder(t *testing.T) {
 	if text := strings.Join(got, " "); text != "n1:3 n2:2 n3:0 n4:4" {
 		t.Error(text)
 	}
-	checkIndexes(t, "instances", &now.instances.packed)
+	now.instances.checkIndexes(t, "instances")
 }
 
 // Two bad rows are in different chunks, and the workers may find them in any order.

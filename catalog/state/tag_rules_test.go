@@ -236,6 +236,7 @@ func TestTagRulesInAnyOrder(t *testing.T) {
 				_, _ = server.Apply(server.Applied()+1, grant) // checkTags shows a failure
 			}
 			checkTags(t, server.Snapshot())
+			checkInvariants(t, server.Snapshot())
 		}
 		changes, _, _ := server.Changes().Since(0)
 		for _, c := range changes {
