@@ -132,6 +132,7 @@ var keptFiles = []keptFile{
 	{pattern: "node-id.copy"},
 	{pattern: "local/services/*.json"},
 	{pattern: "local/checks/*.json"},
+	{pattern: "local/boot", late: true},
 	{pattern: "removals", late: true},
 	{pattern: "events"},
 	// The start writes it anew.
