@@ -76,7 +76,7 @@ func TestDryRunWarnsIfRootCannotActAsTheAgentsUser(t *testing.T) {
 	t.Parallel()
 	const agentUser = 54321
 	if os.Getenv("MUSTER_TEST_CONFINED") == "" {
-		runConfined(t, agentUser)
+		runConfined(t)
 		return
 	}
 
@@ -99,9 +99,10 @@ func TestDryRunWarnsIfRootCannotActAsTheAgentsUser(t *testing.T) {
 	}
 }
 
-// runConfined runs the test in a user namespace that has the IDs up to lastID, and forbids setgroups.
-func runConfined(t *testing.T, lastID int) {
-	ids := []syscall.SysProcIDMap{{Size: lastID + 1}}
+// runConfined runs the test in a user namespace that forbids setgroups. It maps all usual IDs, because root could not
+// otherwise enter a temporary directory that belongs to another user.
+func runConfined(t *testing.T) {
+	ids := []syscall.SysProcIDMap{{Size: 1 << 16}}
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "MUSTER_TEST_CONFINED=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids}
