@@ -64,20 +64,26 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 		return err
 	}
 	defer consul.Close()
-	r, err := adoption.Rehearse(c.Context, &cfg, from.Load, consul)
+
+	user, err := config.UserOf(cfg.DataDir)
+	if err != nil {
+		s.Warnf("%v. To see whether that user can read them, run the dry run as that user", err)
+	}
+	r, err := adoption.Rehearse(c.Context, &cfg, from.Load, user, consul)
 	if r == nil {
 		return err
 	}
 	for _, warning := range r.Warnings {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(warning))
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(warning.Text))
 	}
 	for _, loss := range r.Losses {
-		fmt.Fprintln(s.Stdout, terminal.Printable(loss))
+		fmt.Fprintln(s.Stdout, terminal.Printable(loss.Text))
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "Dry run: the agent would have %s and %s. Losses: %d\n", terminal.Count(r.Services, "service"), terminal.Count(r.Checks, "check"), len(r.Losses))
+	fmt.Fprintf(s.Stdout, "Dry run: the agent would have %s and %s. Losses: %d\n",
+		terminal.Count(len(r.Store.Instances()), "service"), terminal.Count(len(r.Store.Checks()), "check"), len(r.Losses))
 	if len(r.Losses) > 0 {
 		return console.ErrReported
 	}

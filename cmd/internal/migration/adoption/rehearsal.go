@@ -19,14 +19,15 @@ import (
 
 // Rehearsal is the outcome that an adoption would have.
 type Rehearsal struct {
-	Services, Checks int      // that the agent would have
-	Losses           []string // what Consul's agent has or does, and this one would not
-	Warnings         []string // what may change, or what the operator may have meant to change
+	Store        *local.Store // holds what the agent would have
+	DefaultToken bool         // the agent would have a token for requests without one
+	Losses       []Finding    // what Consul's agent has or does, and this one would not
+	Warnings     []Finding    // what may change, or what the operator may have meant to change
 }
 
 // Rehearse adopts into memory, and compares the result with the Consul agent that still runs. It writes no file,
 // binds no port and runs no check. cfg must come from load, which is called again as the agent's user.
-func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consul *client.Client) (*Rehearsal, error) {
+func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, user config.AgentUser, consul *client.Client) (*Rehearsal, error) {
 	if done, err := config.HasAdopted(cfg.DataDir); err != nil {
 		return nil, err
 	} else if done {
@@ -34,14 +35,12 @@ func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consu
 	}
 
 	r := &Rehearsal{}
-	user, err := config.UserOf(cfg.DataDir)
-	if err != nil {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%v. To see whether that user can read them, run the dry run as that user", err))
-	}
-
-	r.Losses, err = user.Obstacles(load, cfg.Origin.Files)
+	obstacles, err := user.Obstacles(load, cfg.Origin.Files)
 	if err != nil {
 		return nil, err
+	}
+	for _, text := range obstacles {
+		r.lose("", "%s", text)
 	}
 
 	old, err := r.readConsulData(cfg.AdoptConsul, user)
@@ -49,28 +48,20 @@ func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consu
 		return nil, err
 	}
 
-	store, err := local.New(local.Config{
-		Node:              func() catalog.Node { return catalog.Node{Name: cfg.NodeName} },
-		ScriptsFromConfig: cfg.EnableScriptChecks || cfg.EnableLocalScriptChecks, ScriptsFromHTTP: cfg.EnableScriptChecks,
-	})
-	var leftOut []error
-	if err == nil {
-		_, err = store.LoadConfig(cfg.Services, cfg.Checks)
-	}
-	if err == nil {
-		leftOut, err = store.TakeOver(old.Services, old.Checks)
-	}
+	store, leftOut, err := InMemory(cfg, old)
 	if err != nil {
 		return nil, fmt.Errorf("the agent would not start: %w", err)
 	}
+	r.Store = store
 
-	r.Services = len(store.Instances())
-	r.Checks = len(store.Checks())
-	if _, loss := tokensToAdopt(cfg, old); loss != "" {
-		r.lose("%s", loss)
+	tokens, loss := tokensToAdopt(cfg, old)
+	if loss != "" {
+		r.lose("saved-tokens", "%s", loss)
 	}
+	r.DefaultToken = cfg.ACL.Tokens.Default != "" || tokens["default"] != ""
+
 	for _, reason := range leftOut {
-		r.lose("%v", reason)
+		r.lose("invalid-registrations", "%v", reason)
 	}
 	probed := map[string]bool{}
 	for _, def := range store.Definitions() {
@@ -78,7 +69,7 @@ func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consu
 	}
 	for _, c := range store.Checks() {
 		if !probed[c.ID] && !c.IsMaintenance() {
-			r.lose("check %q would be critical: %s", c.ID, c.Output)
+			r.lose(AboutCheck(c.ID), "check %q would be critical: %s", c.ID, c.Output)
 		}
 	}
 	r.warnOfScripts(store.Definitions(), user)
@@ -87,6 +78,24 @@ func Rehearse(ctx context.Context, cfg *config.Config, load config.Loader, consu
 		return r, fmt.Errorf("cannot compare with Consul's agent at %s. Set CONSUL_HTTP_ADDR, and CONSUL_HTTP_TOKEN to a token that reads its agent, node and services: %w", consul.Addr(), err)
 	}
 	return r, nil
+}
+
+// InMemory returns a store with the services and checks that an agent would have after the adoption. leftOut has the
+// reasons for those that it cannot take.
+func InMemory(cfg *config.Config, old *consuldata.Agent) (store *local.Store, leftOut []error, err error) {
+	store, err = local.New(local.Config{
+		Node:              func() catalog.Node { return catalog.Node{Name: cfg.NodeName, Address: cfg.AdvertiseAddr.String()} },
+		ScriptsFromConfig: cfg.EnableScriptChecks || cfg.EnableLocalScriptChecks, ScriptsFromHTTP: cfg.EnableScriptChecks,
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := store.LoadConfig(cfg.Services, cfg.Checks); err != nil {
+		return nil, nil, err
+	}
+
+	leftOut, err = store.TakeOver(old.Services, old.Checks)
+	return store, leftOut, err
 }
 
 // readConsulData reads Consul's data directory as the agent would. If the agent may not, that is a loss, and the
@@ -100,7 +109,7 @@ func (r *Rehearsal) readConsulData(dir string, user config.AgentUser) (*consulda
 	}
 
 	if errors.Is(err, fs.ErrPermission) {
-		r.lose("%s: %s cannot read Consul's data, so the agent would not start: "+
+		r.lose("", "%s: %s cannot read Consul's data, so the agent would not start: "+
 			"adopt a copy (cp -a) that this user owns, and make it after Consul has stopped", dir, user)
 		read()
 	}
@@ -128,13 +137,13 @@ func (r *Rehearsal) warnOfScripts(checks []catalog.CheckDefinition, user config.
 	}
 
 	slices.Sort(scripts)
-	r.Warnings = append(r.Warnings, fmt.Sprintf("script checks would run as %s, and the package's sandbox forbids sudo. "+
+	r.Warnings = append(r.Warnings, Found(AboutScripts, "script checks would run as %s, and the package's sandbox forbids sudo. "+
 		"A script that then exits with 1 keeps its instance in DNS, whatever its health. Try these as that user first: %s",
 		user, strings.Join(scripts, ", ")))
 }
 
-func (r *Rehearsal) lose(format string, args ...any) {
-	r.Losses = append(r.Losses, fmt.Sprintf(format, args...))
+func (r *Rehearsal) lose(subject, format string, args ...any) {
+	r.Losses = append(r.Losses, Found(subject, format, args...))
 }
 
 // compare finds what only the running agent knows: its name, its settings, and the services and checks of its files.
@@ -156,7 +165,7 @@ func (r *Rehearsal) compare(ctx context.Context, cfg *config.Config, store *loca
 
 	r.Warnings = append(r.Warnings, lostSettings(cfg, self.DebugConfig)...)
 	if !catalog.EqualFold(self.Config.NodeName, cfg.NodeName) {
-		r.lose("the node is called %q in Consul, and would be %q: set node_name", self.Config.NodeName, cfg.NodeName)
+		r.lose("node_name", "the node is called %q in Consul, and would be %q: set node_name", self.Config.NodeName, cfg.NodeName)
 	}
 	services, err := consul.AgentServices(ctx, client.Query{})
 	if err != nil {
@@ -174,11 +183,11 @@ func (r *Rehearsal) compare(ctx context.Context, cfg *config.Config, store *loca
 	}
 	const missing = "%s %q would be missing: if it is in a config file of Consul, give muster that file"
 	for _, id := range slices.Sorted(maps.Keys(services)) {
-		r.lose(missing, "service", id)
+		r.lose(AboutService(id), missing, "service", id)
 	}
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
 		if _, named := services[checks[id].ServiceID]; !named {
-			r.lose(missing, "check", id)
+			r.lose(AboutCheck(id), missing, "check", id)
 		}
 	}
 	if consul.ResultsHidden() {

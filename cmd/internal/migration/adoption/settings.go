@@ -1,8 +1,8 @@
 package adoption
 
 import (
+	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -35,20 +35,34 @@ type consulSettings struct {
 	HTTPBlockEndpoints       []string
 	AllowWriteHTTPFrom       []json.RawMessage
 	HTTPResponseHeaders      map[string]string
-	ACLsEnabled              bool
 	EnableRemoteScriptChecks bool
+
+	ACLsEnabled bool
+	// Later releases of Consul have moved these settings into ACLResolverSettings and TLS.
+	ACLDefaultPolicy                    string
+	VerifyIncoming, VerifyIncomingHTTPS bool
+	ACLResolverSettings                 struct{ ACLDefaultPolicy string }
+	TLS                                 struct{ HTTPS struct{ VerifyIncoming bool } }
 }
 
-// lostSettings returns a sentence for each setting of Consul's agent that cfg lacks. debugConfig may be empty.
-func lostSettings(cfg *config.Config, debugConfig json.RawMessage) []string {
+func (c *consulSettings) deniesByDefault() bool {
+	return c.ACLsEnabled && cmp.Or(c.ACLDefaultPolicy, c.ACLResolverSettings.ACLDefaultPolicy) == "deny"
+}
+
+func (c *consulSettings) verifiesHTTPSClients() bool {
+	return len(c.HTTPSAddrs) > 0 && (c.VerifyIncoming || c.VerifyIncomingHTTPS || c.TLS.HTTPS.VerifyIncoming)
+}
+
+// lostSettings returns a finding for each setting of Consul's agent that cfg lacks. debugConfig may be empty.
+func lostSettings(cfg *config.Config, debugConfig json.RawMessage) []Finding {
 	const remedy = "compare its configuration files with muster's by hand"
 	if len(debugConfig) == 0 {
-		return []string{"Consul's agent does not show its settings: " + remedy}
+		return []Finding{Found("settings", "Consul's agent does not show its settings: %s", remedy)}
 	}
 
 	var consul consulSettings
 	if err := json.Unmarshal(debugConfig, &consul); err != nil {
-		return []string{fmt.Sprintf("the settings of Consul's agent cannot be read (%v): %s", err, remedy)}
+		return []Finding{Found("settings", "the settings of Consul's agent cannot be read (%v): %s", err, remedy)}
 	}
 
 	return slices.Concat(consul.lostListeners(cfg), consul.changedValues(cfg), consul.missingKeys(cfg))
@@ -56,8 +70,8 @@ func lostSettings(cfg *config.Config, debugConfig json.RawMessage) []string {
 
 // lostListeners compares the addresses on which both agents serve. It ignores muster's ports, because the agent is
 // still on the spare ones.
-func (c *consulSettings) lostListeners(cfg *config.Config) []string {
-	var out []string
+func (c *consulSettings) lostListeners(cfg *config.Config) []Finding {
+	var out []Finding
 	for _, l := range []struct {
 		protocol, keys string
 		consul, muster []string
@@ -67,7 +81,7 @@ func (c *consulSettings) lostListeners(cfg *config.Config) []string {
 		{"HTTPS", "ports.https and tls.https, and client_addr or addresses.https", c.HTTPSAddrs, cfg.HTTPSListen()},
 	} {
 		if lost := unserved(hostsOf(l.consul), hostsOf(l.muster)); len(lost) > 0 {
-			out = append(out, fmt.Sprintf("Consul serves %s on %s, but muster would not: set %s",
+			out = append(out, Found("addresses."+strings.ToLower(l.protocol), "Consul serves %s on %s, but muster would not: set %s",
 				l.protocol, strings.Join(lost, " and "), l.keys))
 		}
 	}
@@ -80,7 +94,7 @@ func (c *consulSettings) lostListeners(cfg *config.Config) []string {
 		{"ports.http", c.HTTPPort, cfg.Ports.HTTP, 8500},
 	} {
 		if p.consul > 0 && p.consul != p.standard && p.consul != p.muster {
-			out = append(out, fmt.Sprintf("%s is %d in Consul: give muster that port instead of %d when it takes over",
+			out = append(out, Found(p.key, "%s is %d in Consul: give muster that port instead of %d when it takes over",
 				p.key, p.consul, p.standard))
 		}
 	}
@@ -118,8 +132,8 @@ func unserved(wanted, listeners []string) []string {
 }
 
 // changedValues compares the settings that always have a value.
-func (c *consulSettings) changedValues(cfg *config.Config) []string {
-	var out []string
+func (c *consulSettings) changedValues(cfg *config.Config) []Finding {
+	var out []Finding
 	for _, s := range []struct{ key, consul, muster string }{
 		{"datacenter", c.Datacenter, cfg.Datacenter},
 		{"advertise_addr", c.AdvertiseAddrLAN, cfg.AdvertiseAddr.String()},
@@ -127,7 +141,7 @@ func (c *consulSettings) changedValues(cfg *config.Config) []string {
 		{"alt_domain", strings.TrimSuffix(c.DNSAltDomain, "."), strings.TrimSuffix(cfg.DNS.AltDomain, ".")},
 	} {
 		if s.consul != "" && !catalog.EqualFold(s.consul, s.muster) {
-			out = append(out, fmt.Sprintf("%s is %q in Consul, but would be %q in muster: set it to the same value",
+			out = append(out, Found(s.key, "%s is %q in Consul, but would be %q in muster: set it to the same value",
 				s.key, s.consul, s.muster))
 		}
 	}
@@ -135,13 +149,13 @@ func (c *consulSettings) changedValues(cfg *config.Config) []string {
 	for _, key := range slices.Sorted(maps.Keys(c.NodeMeta)) {
 		isConsulsOwn := strings.HasPrefix(key, "consul-")
 		if !isConsulsOwn && cfg.NodeMeta[key] != c.NodeMeta[key] {
-			out = append(out, fmt.Sprintf("node_meta has %s = %q in Consul, but not in muster: copy that setting",
+			out = append(out, Found("node_meta."+key, "node_meta has %s = %q in Consul, but not in muster: copy that setting",
 				key, c.NodeMeta[key]))
 		}
 	}
 
 	if len(c.Watches) > len(cfg.Watches) {
-		out = append(out, fmt.Sprintf("the number of watches is %d in Consul, but would be %d in muster: "+
+		out = append(out, Found("watches", "the number of watches is %d in Consul, but would be %d in muster: "+
 			"copy that setting when muster takes over, so that no handler runs twice", len(c.Watches), len(cfg.Watches)))
 	}
 	return out
@@ -149,11 +163,11 @@ func (c *consulSettings) changedValues(cfg *config.Config) []string {
 
 // missingKeys finds the settings that are off by default, and on only in Consul. If muster has another value for one of
 // them, the operator has chosen that.
-func (c *consulSettings) missingKeys(cfg *config.Config) []string {
+func (c *consulSettings) missingKeys(cfg *config.Config) []Finding {
 	nodeTTL, _ := time.ParseDuration(c.DNSNodeTTL) // without a value, it is 0
 	recurses := len(cfg.DNS.Recursors) > 0 || cfg.DNS.RecursorFile != ""
 
-	var out []string
+	var out []Finding
 	for _, s := range []struct {
 		key            string
 		consul, muster bool
@@ -168,11 +182,16 @@ func (c *consulSettings) missingKeys(cfg *config.Config) []string {
 		{"http_config.allow_write_http_from", len(c.AllowWriteHTTPFrom) > 0, len(cfg.HTTP.AllowWriteFrom) > 0},
 		{"http_config.response_headers", len(c.HTTPResponseHeaders) > 0, len(cfg.HTTP.ResponseHeaders) > 0},
 		{"acl.enabled", c.ACLsEnabled, cfg.ACL.Enabled},
+		{"tls.https.verify_incoming", c.verifiesHTTPSClients(), cfg.TLS.HTTPS.VerifyIncoming},
 		{"enable_script_checks", c.EnableRemoteScriptChecks, cfg.EnableScriptChecks},
 	} {
 		if s.consul && !s.muster {
-			out = append(out, s.key+" is set in Consul, but not in muster: copy that setting")
+			out = append(out, Found(s.key, "%s is set in Consul, but not in muster: copy that setting", s.key))
 		}
+	}
+
+	if c.deniesByDefault() && cfg.ACL.Enabled && cfg.ACL.DefaultPolicy != "deny" {
+		out = append(out, Found("acl.default_policy", `acl.default_policy is "deny" in Consul, but not in muster: copy that setting`))
 	}
 	return out
 }

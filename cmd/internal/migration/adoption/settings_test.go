@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,13 +53,14 @@ func TestLostSettings(t *testing.T) {
 		{`{"AllowWriteHTTPFrom": ["10.0.0.0/8"]}`, "allow_write_http_from", `http_config { allow_write_http_from = ["10.0.0.0/8"] }`},
 		{`{"HTTPResponseHeaders": {"X-A": "b"}}`, "response_headers", `http_config { response_headers { X-A = "b" } }`},
 		{`{"ACLsEnabled": true}`, "acl.enabled", `acl { enabled = true }`},
+		{consul: `{"VerifyIncoming": true}`},
 		{`{"EnableRemoteScriptChecks": true}`, "enable_script_checks", `enable_script_checks = true`},
 	} {
 		got := lostSettings(onSparePorts(t, ""), []byte(c.consul))
 		switch {
 		case c.warning == "" && len(got) > 0:
 			t.Errorf("%s: got %q, want no warning", c.consul, got)
-		case c.warning != "" && (len(got) != 1 || !strings.Contains(got[0], c.warning)):
+		case c.warning != "" && (len(got) != 1 || !strings.Contains(got[0].Text, c.warning)):
 			t.Errorf("%s: got %q, want one warning with %q", c.consul, got, c.warning)
 		}
 
@@ -67,6 +69,28 @@ func TestLostSettings(t *testing.T) {
 		}
 		if got := lostSettings(onSparePorts(t, c.remedy), []byte(c.consul)); len(got) > 0 {
 			t.Errorf("%s: got %q, want no warning after %s", c.consul, got, c.remedy)
+		}
+	}
+}
+
+func TestLostGuardsOfTheAPI(t *testing.T) {
+	const https = `"HTTPSAddrs": ["tcp://127.0.0.1:8501"]`
+	for _, c := range []struct {
+		consul, muster, subject string
+		lost                    bool
+	}{
+		{`{"ACLsEnabled": true, "ACLDefaultPolicy": "deny"}`, `acl { enabled = true, default_policy = "allow" }`, "acl.default_policy", true},
+		{`{"ACLsEnabled": true, "ACLResolverSettings": {"ACLDefaultPolicy": "deny"}}`, `acl { enabled = true, default_policy = "allow" }`, "acl.default_policy", true},
+		{`{"ACLsEnabled": true, "ACLDefaultPolicy": "deny"}`, `acl { enabled = true, default_policy = "deny" }`, "acl.default_policy", false},
+		{`{"ACLsEnabled": true, "ACLDefaultPolicy": "allow"}`, `acl { enabled = true, default_policy = "allow" }`, "acl.default_policy", false},
+		{`{"VerifyIncoming": true, ` + https + `}`, "", "tls.https.verify_incoming", true},
+		{`{"VerifyIncomingHTTPS": true, ` + https + `}`, "", "tls.https.verify_incoming", true},
+		{`{"TLS": {"HTTPS": {"VerifyIncoming": true}}, ` + https + `}`, "", "tls.https.verify_incoming", true},
+		{`{` + https + `}`, "", "tls.https.verify_incoming", false},
+	} {
+		got := lostSettings(onSparePorts(t, c.muster), []byte(c.consul))
+		if slices.ContainsFunc(got, func(f Finding) bool { return f.Subject == c.subject }) != c.lost {
+			t.Errorf("%s and %s: got %q, want that the loss of %s is %t", c.consul, c.muster, got, c.subject, c.lost)
 		}
 	}
 }
