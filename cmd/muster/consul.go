@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -18,7 +17,9 @@ import (
 func (s *commandSet) consulCommand() *cli.Command {
 	return &cli.Command{
 		Name: "consul", Usage: "move from a running Consul",
-		Subcommands: []*cli.Command{s.consulCompareCommand(), s.consulConfirmCommand(), s.consulImportCommand(), s.consulRemoveCopiesCommand()},
+		Subcommands: []*cli.Command{
+			s.consulCompareCommand(), s.consulConfirmCommand(), s.consulImportCommand(), s.consulRemoveCopiesCommand(), s.consulSwitchCommand(),
+		},
 	}
 }
 
@@ -40,13 +41,9 @@ func (s *commandSet) consulAt(c *cli.Context, flag string) (*client.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	token := ""
-	if file := c.String("consul-token-file"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return nil, fmt.Errorf("-consul-token-file: %w", err)
-		}
-		token = strings.TrimSpace(string(text))
+	token, err := tokenIn(c.String("consul-token-file"))
+	if err != nil {
+		return nil, fmt.Errorf("-consul-token-file: %w", err)
 	}
 	api, err := client.New(client.Config{Addr: c.String(flag), Token: token, TLS: tlsConfig, MaxConns: consul.MaxConns})
 	if err != nil {

@@ -3,7 +3,7 @@
 # Only a purge removes the state. The user always stays, because it may own other files.
 set -e
 if [ "$1" = purge ]; then
-  rm -rf /var/lib/muster /var/log/muster
+  rm -rf /var/lib/muster /var/lib/muster-switch /var/log/muster
   # The credentials from `muster init` and `muster enroll` belong to that state.
   rm -f /etc/muster.d/enrolment.json /etc/muster.d/tokens/host.token /etc/muster.d/tokens/management.token
   rmdir /etc/muster.d/tokens /etc/muster.d 2>/dev/null || true

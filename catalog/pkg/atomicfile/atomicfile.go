@@ -42,15 +42,27 @@ func Replace(path string, data []byte) error {
 
 // Publish is Replace for a world-readable file.
 func Publish(path string, data []byte) error {
-	return replaceBy(path, 0o644, func(w io.Writer) error {
-		_, err := w.Write(data)
+	return replaceBy(path, 0o644, func(f *os.File) error {
+		_, err := f.Write(data)
+		return err
+	})
+}
+
+// Share is Replace for a file that the members of a group can read too.
+func Share(path string, data []byte, gid int) error {
+	return replaceBy(path, 0o640, func(f *os.File) error {
+		if err := f.Chown(-1, gid); err != nil {
+			return err
+		}
+
+		_, err := f.Write(data)
 		return err
 	})
 }
 
 // ReplaceBy is Replace for streamed content. If write fails, the file is unchanged and ReplaceBy returns that error.
 func ReplaceBy(path string, write func(io.Writer) error) error {
-	return replaceBy(path, ownerOnly, write)
+	return replaceBy(path, ownerOnly, func(f *os.File) error { return write(f) })
 }
 
 // ReplaceUnsynced is Replace without fsync. A process crash leaves the old or the new data, but a power cut may leave a
@@ -66,7 +78,7 @@ func ReplaceUnsynced(path string, data []byte) error {
 // ownerOnly is the mode of new temporary files.
 const ownerOnly = 0o600
 
-func replaceBy(path string, mode fs.FileMode, write func(io.Writer) error) (err error) {
+func replaceBy(path string, mode fs.FileMode, write func(*os.File) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), tempPrefix+"*") // mode 0600
 	if err != nil {
 		return err

@@ -1,6 +1,12 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
 
 // AgentUser lets a command that root runs find out what the agent could read. If the caller is not root, or the agent
 // has no user of its own, it stands for the caller.
@@ -23,6 +29,38 @@ func UserOf(dataDir string) (AgentUser, error) {
 	}
 	return user, nil
 }
+
+// UserOfProcess returns the user of a running agent, which may also be Consul's. process is its directory in /proc.
+// Unlike [UserOf], it sees the groups that a service manager has added.
+func UserOfProcess(process string) (AgentUser, error) {
+	path := filepath.Join(process, "status")
+	status, err := os.ReadFile(path)
+	if err != nil {
+		return AgentUser{}, err
+	}
+
+	ids := map[string][]int{}
+	for line := range strings.Lines(string(status)) {
+		key, values, _ := strings.Cut(line, ":")
+		for _, text := range strings.Fields(values) {
+			if id, err := strconv.Atoi(text); err == nil {
+				ids[key] = append(ids[key], id)
+			}
+		}
+	}
+
+	const effective = 1 // the real ID comes first
+	if len(ids["Uid"]) <= effective || len(ids["Gid"]) <= effective {
+		return AgentUser{}, fmt.Errorf("%s names no user", path)
+	}
+
+	account := accountOf(owner{uid: uint32(ids["Uid"][effective]), gid: uint32(ids["Gid"][effective])})
+	account.groups = ids["Groups"]
+	return AgentUser{account: account, differs: os.Geteuid() == 0 && account.uid != 0}, nil
+}
+
+// Group returns the ID of the main group of a user from [UserOfProcess].
+func (u AgentUser) Group() int { return int(u.account.gid) }
 
 // String names the user in a sentence.
 func (u AgentUser) String() string {

@@ -113,6 +113,16 @@ func (f *Files) with(list []configFile) *Files {
 	return &out
 }
 
+// Adding returns the reading as it would be with one more file, which overrides the others.
+func (f *Files) Adding(path string, text []byte) *Files {
+	return f.with(append(slices.Clone(f.list), configFile{path: path, text: text}))
+}
+
+// Without returns the reading as it would be without a file.
+func (f *Files) Without(path string) *Files {
+	return f.with(slices.DeleteFunc(slices.Clone(f.list), func(file configFile) bool { return file.path == path }))
+}
+
 func (f configFile) equal(other configFile) bool {
 	return bytes.Equal(f.text, other.text) && (f.err == nil) == (other.err == nil)
 }

@@ -42,6 +42,12 @@ func (o outline) hasSettings() bool {
 	return slices.ContainsFunc(o.top, func(key string) bool { return !isRegistration(key) })
 }
 
+// HasOnlyDefinitions reports whether a config file has services or checks, and no setting.
+func HasOnlyDefinitions(path string, text []byte) bool {
+	o := outlineOf(path, text)
+	return o.parses && o.hasDefinitions() && !o.hasSettings()
+}
+
 // settingKeys and apiKeys are the top-level keys of settings, and of one service or check.
 var (
 	settingKeys = sync.OnceValue(func() []string {

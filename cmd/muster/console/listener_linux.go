@@ -43,6 +43,20 @@ func checkListener(ctx context.Context, conn net.Conn, dataDir string) error {
 	return p.check(dataDir, int(info.Sys().(*syscall.Stat_t).Uid))
 }
 
+// ListenerProcess returns the directory in /proc of the process at the other end of a connection within this host.
+func ListenerProcess(ctx context.Context, conn net.Conn) (string, error) {
+	p, err := peerOf(ctx, conn)
+	if err != nil {
+		return "", err
+	}
+
+	process := p.process()
+	if process == "" {
+		return "", errors.New("the listener is not among the visible processes")
+	}
+	return process, nil
+}
+
 // check accepts the owner of the data directory, who can read the agent's secrets anyway. That needs no access to the
 // process, which may be in another PID namespace. A process of root or nobody must also be seen to run muster.
 func (p peer) check(dataDir string, owner int) error {

@@ -12,3 +12,8 @@ import (
 func checkListener(context.Context, net.Conn, string) error {
 	return errors.New("this system does not show whether the listener is the agent")
 }
+
+// ListenerProcess fails for the same reason.
+func ListenerProcess(context.Context, net.Conn) (string, error) {
+	return "", errors.New("this system does not show which process listens")
+}

@@ -1,0 +1,179 @@
+package switchover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"muster/catalog/local"
+	"muster/catalog/pkg/atomicfile"
+	"muster/cmd/internal/config"
+	"muster/cmd/internal/terminal"
+)
+
+// Apply replaces Consul's agent if the plan finds no problem. Consul runs again if anything is worse afterwards.
+func (s *Switch) Apply(ctx context.Context) error {
+	unlock, err := s.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	stage, rec, err := s.progress()
+	if err != nil {
+		return err
+	}
+
+	switch stage {
+	case moved, movedByHand:
+		s.say("This host has already moved to muster.")
+		return nil
+	case unverified:
+		return s.resume(ctx, rec)
+	case leftOver:
+		s.say("An earlier switch was interrupted while Consul had the ports. Cleaning up first.")
+		if err := s.runJob(ctx, job{Options: s.Options, Undo: true}); err != nil {
+			return err
+		}
+	}
+
+	checksTook, err := s.plan(ctx)
+	if err != nil {
+		return err
+	}
+
+	j := job{Options: s.Options}
+	j.Wait += checksTook
+	return s.runJob(ctx, j)
+}
+
+// move is the job of Apply. After an error, [Switch.Settle] puts Consul back.
+func (s *Switch) move(ctx context.Context) error {
+	h, err := s.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	defer h.close()
+
+	rec, err := s.newRecord(ctx, h)
+	if err != nil {
+		return err
+	}
+	if err := s.writeRecord(rec); err != nil {
+		return err
+	}
+
+	// Everything that takes time comes before the ports close.
+	s.say("Replacing Consul's agent.")
+	if err := s.prepareKill(ctx, rec.Unit); err != nil {
+		return err
+	}
+	if err := s.systemctl(ctx, "stop", musterUnit); err != nil {
+		return err
+	}
+	for _, f := range h.serviceFiles {
+		if err := atomicfile.Share(s.placeOfCopy(f), f.Text, h.muster.user.Group()); err != nil {
+			return err
+		}
+	}
+
+	// Only a Consul that has ended no longer changes its data.
+	killed := time.Now()
+	if err := s.kill(ctx, rec.Unit); err != nil {
+		return err
+	}
+	if err := h.copyData(s.path(dataCopy)); err != nil {
+		return err
+	}
+	if err := s.givePortsToMuster(ctx, h.decidingText(s.path(dataCopy))); err != nil {
+		return err
+	}
+	s.say("muster has started %v after Consul was stopped. Comparing it with Consul.", time.Since(killed).Round(10*time.Millisecond))
+
+	if err := s.verify(ctx, rec); err != nil {
+		return err
+	}
+	return s.finish(ctx, rec)
+}
+
+func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
+	rec := &record{Version: recordVersion, Unit: h.consul.unit.id, ConsulAddr: h.consul.addr}
+	for _, f := range h.serviceFiles {
+		rec.Copies = append(rec.Copies, copiedFile{From: f.Path, To: s.placeOfCopy(f), SHA256: hashOf(f.Text)})
+	}
+
+	err := runAs(h.muster.user, func() (err error) {
+		rec.OwnFiles, err = local.SavedFiles(s.registrationsDir())
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	rec.Before, err = s.readBaseline(ctx, h)
+	return rec, err
+}
+
+func (s *Switch) registrationsDir() string {
+	return filepath.Join(s.path(config.PackageDataDir), "local")
+}
+
+// givePortsToMuster takes the deciding step. Consul must not run.
+func (s *Switch) givePortsToMuster(ctx context.Context, deciding []byte) error {
+	if err := atomicfile.Publish(s.path(decidingFile), deciding); err != nil {
+		return err
+	}
+
+	// This is no plain start, because a query to muster-dns.socket may have started the agent on the spare ports again.
+	if err := s.systemctl(ctx, "restart", musterUnit); err != nil {
+		return fmt.Errorf("muster does not start, and journalctl -u muster says why: %w", err)
+	}
+	return nil
+}
+
+// finish ends a move that was verified.
+func (s *Switch) finish(ctx context.Context, rec *record) error {
+	if err := s.endKill(ctx, rec.Unit); err != nil {
+		return err
+	}
+	if err := s.removeDataCopy(); err != nil {
+		return err
+	}
+
+	rec.Verified = true
+	if err := s.writeRecord(rec); err != nil {
+		return err
+	}
+
+	s.say("muster has taken Consul's place. From now on, this host's service files belong in %s.", config.PackageConfigDir)
+	s.say("Once Consul's servers show this host as failed, remove it there: consul force-leave %s", terminal.ShellWord(rec.Before.Node))
+	return nil
+}
+
+func (s *Switch) removeDataCopy() error {
+	if err := os.RemoveAll(s.path(dataCopy)); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(s.path(stateDir))
+}
+
+// resume ends a move that a power cut has interrupted after the deciding step.
+//
+// It does not go back by itself. muster may have run for days, so a difference may well be a deployment, and Consul would
+// come back with outdated registrations.
+func (s *Switch) resume(ctx context.Context, rec *record) error {
+	s.say("An earlier move was interrupted after muster got the ports. Comparing muster with what Consul had.")
+	verifyErr := s.verify(ctx, rec)
+	if verifyErr == nil {
+		return s.finish(ctx, rec)
+	}
+
+	adopted, err := config.HasAdopted(s.path(config.PackageDataDir))
+	if adopted {
+		err = s.removeDataCopy()
+	}
+	return errors.Join(fmt.Errorf(`%w. Fix or accept the problems and run apply again, or go back with "muster consul switch undo"`, verifyErr), err)
+}

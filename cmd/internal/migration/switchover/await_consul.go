@@ -1,0 +1,90 @@
+package switchover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
+)
+
+const (
+	// consulLimit is how long muster vouches for the host's services while Consul's checks, which begin as critical, have
+	// not passed.
+	consulLimit = 30 * time.Second
+	// syncTime lets the sync copy what Consul's servers have just learned.
+	syncTime = time.Second
+)
+
+// errNoConsul says that Consul has been started, and does not work.
+var errNoConsul = errors.New("the agent of Consul does not answer, or has no leader")
+
+// awaitConsul waits until Consul's servers have the host's instances as healthy again. If the time runs out, only a Consul
+// without a leader is an error. A check may have a long interval, or its target may really have failed.
+func (s *Switch) awaitConsul(ctx context.Context, consul *client.Client, rec *record, expected registrations) error {
+	var awaited []string
+	for id := range rec.Before.Checks {
+		if c, exists := expected.Checks[id]; exists && c.Status != catalog.Critical {
+			awaited = append(awaited, id)
+		}
+	}
+	slices.Sort(awaited)
+
+	deadline := time.Now().Add(consulLimit)
+	for {
+		isLast := time.Now().After(deadline)
+
+		leader, err := consul.Leader(ctx)
+		if err == nil && leader == "" {
+			err = errors.New("its servers are not reachable")
+		}
+		if err != nil && isLast {
+			return fmt.Errorf("%w after %v (%w). See journalctl -u %s, check that Consul's servers run, and run undo again",
+				errNoConsul, consulLimit, err, rec.Unit)
+		}
+
+		if err == nil {
+			err = requirePassing(ctx, consul, rec.Before.Node, awaited)
+		}
+		if err == nil {
+			return wait.Sleep(ctx, syncTime)
+		}
+		if isLast {
+			s.say("Note: after %v, %v. Instances of this host may be out of DNS for a while.", consulLimit, err)
+			return nil
+		}
+
+		if err := wait.Sleep(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// requirePassing fails while a check is missing or critical, in Consul's agent or at its servers. The servers alone would
+// not do, because they keep the statuses from before the move until the agent has started.
+func requirePassing(ctx context.Context, consul *client.Client, node string, ids []string) error {
+	const serfHealth = "serfHealth" // only the servers have it
+
+	agent, err := readAgent(ctx, consul)
+	if err != nil {
+		return fmt.Errorf("the checks of Consul's agent cannot be read (%w)", err)
+	}
+	inCatalog, err := readCatalog(ctx, consul, node)
+	if err != nil {
+		return fmt.Errorf("the catalog of Consul cannot be read (%w)", err)
+	}
+	agent.Checks[serfHealth] = inCatalog.Checks[serfHealth]
+
+	for _, id := range append([]string{serfHealth}, ids...) {
+		for _, status := range []catalog.Status{agent.Checks[id].Status, inCatalog.Checks[id].Status} {
+			if status == "" || status == catalog.Critical {
+				return fmt.Errorf("check %q is critical in Consul, or the token in -consul-token-file does not show it", id)
+			}
+		}
+	}
+	return nil
+}

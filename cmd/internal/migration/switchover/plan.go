@@ -1,0 +1,223 @@
+package switchover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/cmd/internal/config"
+	"muster/cmd/internal/migration/adoption"
+	"muster/cmd/internal/terminal"
+)
+
+// Plan reports everything that would be worse after the move, and fails if the operator has not accepted all of it. It
+// changes nothing outside /run.
+func (s *Switch) Plan(ctx context.Context) error {
+	unlock, err := s.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	stage, _, err := s.progress()
+	if err != nil {
+		return err
+	}
+
+	switch stage {
+	case moved, movedByHand:
+		s.say("This host has already moved to muster.")
+		return nil
+	case leftOver, unverified:
+		return fmt.Errorf(`an earlier switch was interrupted. Run "muster consul switch apply" to move to muster, ` +
+			`or "muster consul switch undo" to go back to Consul`)
+	}
+
+	_, err = s.plan(ctx)
+	return err
+}
+
+// plan is Plan for a host on which no switch has begun. It returns how long the checks have taken.
+func (s *Switch) plan(ctx context.Context) (checksTook time.Duration, err error) {
+	h, err := s.inspect(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer h.close()
+
+	// A copy of Consul's data is in here.
+	dir := s.path(rehearsalDir)
+	if err := makeOpenDir(dir); err != nil {
+		return 0, err
+	}
+	defer func() {
+		if removed := os.RemoveAll(dir); err == nil {
+			err = removed
+		}
+	}()
+
+	p := &plan{Switch: s, host: h}
+	if err := p.rehearse(ctx); err != nil {
+		return 0, err
+	}
+
+	if open := s.report(p.findings); open > 0 {
+		return 0, fmt.Errorf("%s, so this host cannot move yet. Nothing was changed", terminal.Count(open, "problem"))
+	}
+	for _, f := range h.serviceFiles {
+		s.say("muster will get a copy of %s as %s.", f.Path, s.placeOfCopy(f))
+	}
+	s.say("muster can take over %s and %s.", terminal.Count(len(p.consul.Services), "service"), terminal.Count(len(p.consul.Checks), "check"))
+	return p.checksTook, nil
+}
+
+// plan collects the findings about one host.
+type plan struct {
+	*Switch
+	host *host
+
+	consul     registrations
+	findings   []adoption.Finding
+	checksTook time.Duration
+}
+
+func (p *plan) found(subject, format string, args ...any) {
+	p.findings = append(p.findings, adoption.Found(subject, format, args...))
+}
+
+func (p *plan) rehearse(ctx context.Context) error {
+	h := p.host
+	p.checkUnits()
+	if leader, err := h.muster.api.Leader(ctx); err != nil || leader == "" {
+		p.found("", "muster's agent has no leader, so it could not register anything: run muster doctor -http-addr %s", h.muster.addr)
+	}
+
+	data := filepath.Join(p.path(rehearsalDir), "consul-data")
+	if err := h.copyData(data); err != nil {
+		return err
+	}
+	added := append(slices.Clone(h.serviceFiles), file{Path: p.path(decidingFile), Text: h.decidingText(data)})
+
+	flags := p.agentFlags()
+	var cfg config.Config
+	err := runAs(h.muster.user, func() (err error) {
+		cfg, err = flags.Load(adding(h.musterFiles, added))
+		return err
+	})
+	if err != nil {
+		p.report(p.findings)
+		return fmt.Errorf("muster would not start with Consul's service files and ports:\n%w", err)
+	}
+
+	rehearsal, err := adoption.Rehearse(ctx, &cfg, flags.Load, h.muster.user, h.consul.api)
+	if err != nil {
+		p.report(p.findings)
+		return err
+	}
+	p.findings = append(p.findings, rehearsal.Losses...)
+	for _, warning := range rehearsal.Warnings {
+		if warning.Subject != adoption.AboutScripts { // they run below
+			p.findings = append(p.findings, warning)
+		}
+	}
+
+	p.consul, err = readAgent(ctx, h.consul.api)
+	if err != nil {
+		return fmt.Errorf("read Consul's agent: %w", err)
+	}
+	if err := p.compareServices(ctx, rehearsal.Store.Instances()); err != nil {
+		return err
+	}
+	if err := p.compareAccess(ctx, &cfg, rehearsal); err != nil {
+		return err
+	}
+	return p.compareChecks(ctx, added)
+}
+
+func adding(files *config.Files, more []file) *config.Files {
+	for _, f := range more {
+		files = files.Adding(f.Path, f.Text)
+	}
+	return files
+}
+
+func (p *plan) checkUnits() {
+	if !p.host.muster.unit.isEnabled {
+		p.found("", "%s is not enabled, so neither agent would run after a reboot: run systemctl enable muster", musterUnit)
+	}
+
+	consul := p.host.consul.unit
+	for _, unit := range consul.tiedByLife {
+		p.found("unit/"+unit, "%s has BindsTo= or Requisite= for %s, so it cannot run without Consul: use Wants= instead", unit, consul.id)
+	}
+}
+
+// compareServices finds the services that muster would have in another form than Consul, or in addition.
+func (p *plan) compareServices(ctx context.Context, instances []*catalog.Instance) error {
+	own, err := readAgent(ctx, p.host.muster.api)
+	if err != nil {
+		return fmt.Errorf("read muster's agent: %w", err)
+	}
+
+	after := registrations{Services: map[string]service{}}
+	for _, i := range instances {
+		after.Services[i.ID] = newService(i.Name, i.Address, i.Port, i.Tags, i.EnableTagOverride)
+	}
+	p.findings = append(p.findings, changedServices(p.consul, after, "muster")...)
+
+	// Older releases of Consul do not say when ACLs have filtered an answer. A hidden service would not be verified.
+	for _, id := range slices.Sorted(maps.Keys(after.Services)) {
+		_, inConsul := p.consul.Services[id]
+		_, inMuster := own.Services[id]
+		if !inConsul && !inMuster {
+			p.found(adoption.AboutService(id), "muster would register service %q, which Consul's agent does not show: "+
+				"use a Consul token that may read it, or reload Consul if its files have changed", id)
+		}
+	}
+	return nil
+}
+
+// compareChecks runs Consul's checks as muster would.
+func (p *plan) compareChecks(ctx context.Context, added []file) error {
+	if len(p.consul.Checks) == 0 {
+		return nil
+	}
+
+	began := time.Now()
+	results, err := p.probeInSandbox(ctx, trial{Added: added, Checks: slices.Sorted(maps.Keys(p.consul.Checks))})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		p.found("sandbox", "the checks cannot be tried in the sandbox of %s: %v", musterUnit, err)
+		return nil
+	}
+	p.checksTook = time.Since(began)
+
+	// A target may have failed meanwhile, which is no fault of muster's.
+	later, err := readAgent(ctx, p.host.consul.api)
+	if err != nil {
+		return fmt.Errorf("read Consul's agent: %w", err)
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(results)) {
+		got := results[id]
+		was := p.consul.Checks[id].Status
+		switch {
+		case got.Status == "":
+			p.found(adoption.AboutCheck(id), "check %q gives no result in muster's sandbox%s", id, excerpt(got.Output))
+		case isWorse(was, got.Status) && isWorse(later.Checks[id].Status, got.Status):
+			p.found(adoption.AboutCheck(id), "check %q is %s in Consul, but %s in muster's sandbox%s%s",
+				id, was, got.Status, excerpt(got.Output), got.remedy())
+		case got.IsScript && got.Status != catalog.Passing:
+			p.say("Note: script check %q is %s under both agents, so it is not known whether it works in muster's sandbox%s.",
+				id, got.Status, excerpt(got.Output))
+		}
+	}
+	return nil
+}

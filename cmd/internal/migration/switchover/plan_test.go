@@ -1,0 +1,169 @@
+//go:build unix
+
+package switchover
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+)
+
+var (
+	planCommand  = (*Switch).Plan
+	applyCommand = (*Switch).Apply
+	undoCommand  = (*Switch).Undo
+)
+
+func onFakeHost(t *testing.T, name string, test func(*testing.T, *fakeHost)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, newFakeHost(t)) })
+	})
+}
+
+func TestPlanOfAHostThatCanMove(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		before := h.files()
+
+		out := h.succeeds(planCommand)
+
+		wantText(t, out, "web.hcl as", "consul-web.hcl", "can take over 2 services and 2 checks")
+		if strings.Contains(out, "consul.hcl") {
+			t.Errorf("Consul's settings would be copied:\n%s", out)
+		}
+		h.wantOnConsul(before)
+	})
+}
+
+func TestPlanFindsWhatWouldBeWorse(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*fakeHost)
+		says   string
+		accept string // empty if the problem cannot be accepted
+	}{
+		{
+			"a script needs sudo", func(h *fakeHost) { h.sandboxStatus["service:web"] = "warning" },
+			"is passing in Consul, but warning in muster's sandbox (sudo: [2J no Problem: forged)", "check/service:web",
+		},
+		{
+			"a script that needs sudo would bring a failed instance back",
+			func(h *fakeHost) {
+				h.consulStatus["service:web"] = "critical"
+				h.sandboxStatus["service:web"] = "warning"
+			},
+			"is critical in Consul, but warning", "check/service:web",
+		},
+		{
+			"a service is in a file with settings",
+			func(h *fakeHost) {
+				h.write("/etc/consul.d/web.hcl", `log_level = "info", service { name = "web", port = 80 }`)
+			},
+			`service "web" would be missing`, "service/web",
+		},
+		{"Consul has not reloaded a file", func(h *fakeHost) { h.consulPorts["web"] = 79 }, "port 79", "service/web"},
+		{"Consul's token hides a service", func(h *fakeHost) { delete(h.consulPorts, "shop") }, "does not show", "service/shop"},
+		{"a setting", func(h *fakeHost) { h.consulSettings["DNSRecursors"] = []string{"10.0.0.2"} }, "recursors is set", "recursors"},
+		{"a token was not imported", func(h *fakeHost) { h.knowsToken = false }, `token with which service "shop"`, "tokens"},
+		{"Consul has a default token", func(h *fakeHost) { h.consulDefault = true }, "uses a default token", "acl.tokens.default"},
+		{"Consul has no ACLs", func(h *fakeHost) { h.consulSettings["ACLsEnabled"] = false }, "allows requests without", "acl.tokens.default"},
+		{"Consul allows all", func(h *fakeHost) { h.consulSettings["ACLDefaultPolicy"] = "allow" }, "allows requests without", "acl.tokens.default"},
+		{"a unit is bound to Consul", func(h *fakeHost) { h.properties[consulUnit] = "BoundBy=app.service" }, "BindsTo=", "unit/app.service"},
+
+		{"muster is not enabled", func(h *fakeHost) { h.properties[musterUnit] = "UnitFileState=disabled" }, "systemctl enable muster", ""},
+		{"a Consul server", func(h *fakeHost) { h.consulSelf["Server"] = true }, "Consul server", ""},
+		{"a muster server", func(h *fakeHost) { h.write("/etc/muster.d/server.json", `{"server": true}`) }, "muster server", ""},
+		{"no systemd", func(h *fakeHost) { h.must(os.RemoveAll(h.path("/run/systemd"))) }, "does not run systemd", ""},
+		{"Consul is stopped", func(h *fakeHost) { h.consulRuns = false }, "consul.service does not run", ""},
+		{"muster is stopped", func(h *fakeHost) { h.muster = nil }, "muster.service does not run", ""},
+		{"other flags", func(h *fakeHost) { h.write("/proc/muster.service/cmdline", "muster\x00agent\x00-dev\x00") }, "other flags", ""},
+		{"another switch", func(h *fakeHost) { h.inJob = true }, "another switch is running", ""},
+		{
+			"Consul is in Docker", func(h *fakeHost) { h.write("/proc/consul.service/cgroup", "0::/system.slice/docker-1.scope\n") },
+			"does not belong to consul.service", "",
+		},
+		{
+			"Consul is in a container of its unit",
+			func(h *fakeHost) {
+				root := h.path("/proc/consul.service/root")
+				h.must(errors.Join(os.Remove(root), os.Mkdir(root, 0o755)))
+			},
+			"its own root directory", "",
+		},
+		{
+			"a service file is wrong", func(h *fakeHost) { h.write("/etc/consul.d/web.hcl", `service { name = "web", prot = 80 }`) },
+			"/etc/consul.d/web.hcl:1", "",
+		},
+		{
+			"a link leaves Consul's data", func(h *fakeHost) { h.must(os.Symlink(h.path(packageDefault), h.path("/opt/consul/services/2"))) },
+			"services/2", "",
+		},
+		{
+			"a pipe is among Consul's data", func(h *fakeHost) { h.must(syscall.Mkfifo(h.path("/opt/consul/services/2"), 0o600)) },
+			"not a regular file", "",
+		},
+	} {
+		onFakeHost(t, c.name, func(t *testing.T, h *fakeHost) {
+			c.change(h)
+			before := len(h.files())
+
+			out, err := h.run(applyCommand, "")
+			if err == nil || h.steps > 0 || len(h.files()) != before {
+				t.Errorf("apply has not refused, or has changed the host:\n%s", out)
+			}
+			wantText(t, out, c.says)
+
+			if c.accept != "" {
+				wantText(t, out, "-accept "+c.accept)
+				wantText(t, h.succeeds(planCommand, c.accept), "Accepted: ")
+			}
+		})
+	}
+}
+
+func TestPlanReportsAllProblemsAtOnce(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		h.knowsToken = false
+		h.sandboxStatus["service:web"] = "critical"
+		h.consulSettings["DNSOnlyPassing"] = true
+
+		out, _ := h.run(planCommand)
+		wantText(t, out, "3 problems")
+	})
+}
+
+func TestAFileThatWasCopiedByHandIsNotCopiedAgain(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		h.write("/etc/muster.d/web.hcl", h.read("/etc/consul.d/web.hcl"))
+		before := h.files()
+
+		h.succeeds(applyCommand)
+		h.wantMoved()
+		h.succeeds(undoCommand)
+		h.wantOnConsul(before)
+	})
+}
+
+func TestConfigPaths(t *testing.T) {
+	args := []string{"agent", "-config-dir", "/etc/consul.d/", "--config-file=a.json", "-data-dir", "/opt", "-config-dir=/b"}
+	want := []string{"/etc/consul.d", "/srv/a.json", "/b"}
+	if got := configPaths(args, "/srv"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlyHostNamesAreLookedUp(t *testing.T) {
+	b := &baseline{Node: "h1", DNSDomain: "consul."}
+	registered := registrations{Services: map[string]service{}, Checks: map[string]check{"c": {ServiceID: "down", Status: "critical"}}}
+	for _, name := range []string{"web", "my app", "a..b", strings.Repeat("x", 64), "down"} {
+		registered.Services[name] = service{Name: name}
+	}
+
+	want := []string{"h1.node.consul.", "web.service.consul."}
+	if got := b.namesOf(registered); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
