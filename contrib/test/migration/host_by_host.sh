@@ -1,12 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
 # "Host by host", the rollback of one host, and the whole way back. web1 is adopted, and web2 moves side by side.
 
-has_failed_in_consul() { shell server1 'consul members -token-file consul.token -status failed' | has "^$1 "; }
-remove_from_consul() {
-  wait_for "Consul finds $1 failed" has_failed_in_consul "$1"
-  follow server1 force-leave "$1"
-}
-
 compare_agents() { transcript "$1" 'compare -node'; }
 await_all_in_consul() { wait_for "the services of $1 pass in Consul" lists_none '^service \S+ \S+ +(-|critical|warning)' compare_agents "$1"; }
 
@@ -26,25 +20,14 @@ set_sync_address() {
   done
 }
 
-step '1. sync and import'
+free_script_of_sudo
 start_caller
-sync_keys keys_of_consul
-await_sync
-follow server1 'import -http-addr 127.0.0.1:8510 -from'
-wait_for 'both clusters agree' transcript server1 'compare -http-addr'
-
-step '2. point resolvers at muster'
-for host in "${servers[@]}"; do
-  follow "$host" dns.json
-  await_healthy_servers
-done
-await_sync
-resolve_at 8610 "${servers[@]}"
+start_sync
 
 step "the sync's address leads to muster's own cluster"
 set_sync_address 8510
 wait_for 'doctor says what to change' sources_say 'not in sync.*set consul.address'
-wait_for 'doctor still counts the copies' sources_say ' 4 services from consul'
+wait_for 'doctor still counts the copies' sources_say ' 6 services from consul'
 set_sync_address 8500
 await_sync
 
@@ -52,7 +35,7 @@ step '3. move the keys'
 move_keys keys_of_muster
 
 step '4. adopt web1'
-replace_agent web1
+switch web1 apply
 remove_from_consul web1
 write_color web1 green
 is green color_on web2
@@ -63,8 +46,8 @@ runs_only muster 8500 web1
 script_check_works
 
 step 'roll back web1'
+switch web1 undo
 start_caller
-give_ports_back web1
 move_keys keys_of_consul
 await_all_in_consul web1
 switch_muster_off web1
@@ -78,8 +61,9 @@ script_check_works
 step '4. adopt web1 again, and move web2 side by side'
 start_caller
 on web1 systemctl enable --now muster
+wait_for 'the plan for web1' switch web1 plan
 move_keys keys_of_muster
-replace_agent web1
+switch web1 apply
 remove_from_consul web1
 
 exits 1 compare_agents web2 || fail 'the comparison misses that muster lacks cart'
@@ -108,6 +92,11 @@ write_color web1 red
 muster_alone_survives_a_reboot red
 runs_only muster 8510 web2
 
+step "undo while Consul's servers are off"
+await_match 0 'muster keeps the ports' '*muster gets the ports again*no leader*' switch web1 undo
+runs_only muster 8500 web1
+await_right_answers
+
 step 'back after a move host by host'
 start_caller
 for host in "${servers[@]}"; do
@@ -117,7 +106,10 @@ for host in "${servers[@]}"; do
   await_healthy_servers
 done
 return_keys red
-for host in "${clients[@]}"; do give_ports_back "$host"; done
+stop_caller
+switch web1 undo
+start_caller
+give_ports_back web2
 move_keys keys_of_consul
 point_program web2 8500
 for host in "${clients[@]}" server3; do await_all_in_consul "$host"; done

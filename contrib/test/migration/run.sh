@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Follows integrate/migration.md on booted hosts, where Consul and muster have their own users and units. The commands
-# and files come from the page. contrib/test/consul.sh covers more kinds of data, but without systemd.
+# Follows integrate/migration.md and reference/adoption.md on booted hosts, where Consul and muster have their own users and
+# units. The commands and files come from the pages. contrib/test/consul.sh covers more kinds of data, but without systemd.
 # Usage: contrib/test/migration/run.sh [MUSTER-BINARY]. Needs root. PARTS=short_stop runs only some parts.
 #
 # Consul is $CONSUL, or comes from PATH or conda-forge.
@@ -34,9 +34,12 @@ mkdir -p "$old_packages"
 wait $image || fail 'the image'
 "$consul" version | sed -n 1p
 
+page=$tmp/pages.md
+cat "$repo/contrib/docs/integrate/migration.md" "$repo/contrib/docs/reference/adoption.md" >"$page"
+
 # Each part gets new hosts, on which Consul runs and the guide's preparations have been made.
-for part in ${PARTS:-host_by_host short_stop}; do
-  open_page integrate/migration.md
+for part in ${PARTS:-one_client host_by_host short_stop}; do
+  step "$part"
   build_site
   prepare
   # shellcheck disable=SC1090 # the parts are checked by themselves

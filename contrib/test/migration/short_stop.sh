@@ -2,16 +2,17 @@
 # "A short stop", and the way back after a program has written to muster.
 
 step 'a short stop'
+free_script_of_sudo
 follow server1 rehearsal.snap
 write_color web1 green
 follow server1 'consul.token consul.snap'
-for host in "${clients[@]}" "${servers[@]}"; do stop_consul "$host"; done
 follow server1 '8510 consul.snap'
+apply() { switch "$1" apply; }
+on_all apply "${clients[@]}"
 for host in "${servers[@]}"; do
-  start_muster_in_its_place "$host"
+  replace_agent "$host"
   await_healthy_servers
 done
-for host in "${clients[@]}"; do start_muster_in_its_place "$host"; done
 wait_for 'every service has its agent' follow server1 'remove-copies -in muster' </dev/null
 await_right_answers
 is green color_on web1
@@ -24,7 +25,7 @@ step 'back after a short stop'
 for host in "${servers[@]}"; do give_ports_back "$host"; done
 await_healthy_servers
 return_keys red
-for host in "${clients[@]}"; do give_ports_back "$host"; done
+for host in "${clients[@]}"; do switch "$host" undo; done
 switch_muster_off "${clients[@]}" "${servers[@]}"
 follow server1 'remove-copies -consul-token-file'
 await_right_answers

@@ -42,27 +42,21 @@ prepare() {
     add_settings "$host" token "{\"acl\": {\"tokens\": {\"default\": \"$default_token\"}}}"
   done
   add_settings web1 scripts '{"enable_local_script_checks": true}'
-  dry_run_finds_what_would_fail
-  follow web1 /etc/consul.d/web.hcl
-  shell web1 "$(commands web1 /etc/consul.d/web.hcl | sed s/web.hcl/db.hcl/)"
 
-  for host in "${hosts[@]}"; do follow "$host" '-dry-run -config-dir' >"$tmp/$host.dry-run" 2>&1 || fail "$(<"$tmp/$host.dry-run")"; done
-  has 'Warning: script checks.*check-db' "$tmp/web1.dry-run" || fail "no warning of the script: $(<"$tmp/web1.dry-run")"
-  has_no Warning "$tmp/web2.dry-run" || fail 'a warning without a cause'
   for host in "${servers[@]}"; do
-    has "Warning: Consul serves DNS on ${ip[$host]}" "$tmp/$host.dry-run" || fail "no warning of the address: $(<"$tmp/$host.dry-run")"
+    dry_run "$host"
+    has "Warning: Consul serves DNS on ${ip[$host]}" "$tmp/dry-run" || fail "no warning of the address: $(<"$tmp/dry-run")"
     add_settings "$host" dns "{\"addresses\": {\"dns\": \"127.0.0.1 ${ip[$host]}\"}}"
   done
-
-  exits 1 follow web1 systemd-run || fail 'the trial hides that the script needs sudo'
-  on web1 sed -i 's/sudo -n //' /usr/local/bin/check-db
-  follow web1 systemd-run
 
   for host in "${hosts[@]}"; do
     follow "$host" 'systemctl restart muster'
     await_healthy_servers
   done
 }
+
+dry_run() { follow "$1" '-dry-run -config-dir' >"$tmp/dry-run" 2>&1 || fail "$(<"$tmp/dry-run")"; }
+free_script_of_sudo() { on web1 sed -i 's/sudo -n //' /usr/local/bin/check-db; }
 
 install_muster() {
   local token=$reader_token
@@ -77,17 +71,6 @@ install_muster() {
 # add_settings HOST NAME JSON
 add_settings() { echo "$3" | on "$1" install -m 640 -g muster /dev/stdin "/etc/muster.d/$2.json"; }
 
-# An operator who strays from the guide has copied one service file with cp, forgotten the other, and names Consul's own directory.
-dry_run_finds_what_would_fail() {
-  local dry_run
-  dry_run=$(commands web1 '-dry-run -config-dir' | sed -n '/CONSUL_HTTP_ADDR/,/-dry-run/{s|/var/lib/consul-copy|/opt/consul|;p}')
-
-  on web1 cp /etc/consul.d/web.hcl /etc/muster.d
-  await_match 0 'the dry run lists all losses' '*web.hcl*cannot read*/opt/consul*cannot read*"db" would be missing*Losses: 3' \
-    shell web1 "$dry_run"
-  on web1 rm /etc/muster.d/web.hcl
-}
-
 await_healthy_servers() { wait_for "muster's servers are healthy" muster_on server1 operator autopilot health; }
 
 # muster_on HOST ARGUMENT...: runs a command against the host's muster agent, whichever ports it has.
@@ -101,8 +84,20 @@ leader() { json '.Servers[] | select(.Leader).Node' muster_on server1 operator r
 
 # --- Replace an agent
 
+# switch HOST plan|apply|undo [FLAG...]
+switch() {
+  local text
+  text=$(commands "$1" "consul switch $2") || exit
+  shell "$1" "$text ${*:3}"
+}
+
+# leaves_no_tokens HOST: no copy of Consul's data is left, and no file of the switch has a token.
+leaves_no_tokens() {
+  on "$1" sh -c 'find /var/lib/muster-switch* /run/muster-switch* -type f -exec cat {} + 2>/dev/null; echo' |
+    has_no -e "$program_token" -e "$reader_token" || fail "a token is left on $1"
+}
+
 stop_consul() { follow "$1" ConditionPathExists; }
-start_muster_in_its_place() { follow "$1" '"adopt_consul"'; }
 
 # replace_agent HOST: pastes both steps together.
 replace_agent() {
@@ -138,6 +133,30 @@ lists_none() {
   has -E '^(No difference|What )' "$tmp/differences" && has_no -E "$1" "$tmp/differences"
 }
 await_same_keys() { wait_for 'both sides have the same keys' lists_none '^key ' follow server1 'compare -prefix'; }
+
+# start_sync: steps 1 and 2 of a move host by host.
+start_sync() {
+  local host
+  step '1. sync and import'
+  sync_keys keys_of_consul
+  await_sync
+  follow server1 'import -http-addr 127.0.0.1:8510 -from'
+  wait_for 'both clusters agree' transcript server1 'compare -http-addr'
+
+  step '2. point resolvers at muster'
+  for host in "${servers[@]}"; do
+    follow "$host" dns.json
+    await_healthy_servers
+  done
+  await_sync
+  resolve_at 8610 "${servers[@]}"
+}
+
+has_failed_in_consul() { shell server1 'consul members -token-file consul.token -status failed' | has "^$1 "; }
+remove_from_consul() {
+  wait_for "Consul finds $1 failed" has_failed_in_consul "$1"
+  follow server1 force-leave "$1"
+}
 
 # --- Roll back
 
