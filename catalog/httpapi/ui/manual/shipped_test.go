@@ -80,6 +80,10 @@ func TestRecommendedSectionsComeFirst(t *testing.T) {
 		{"managed database", "use/databases.md#use-a-managed-database-such-as-rds"},
 		{"Alertmanager", "use/monitoring.md#get-notified-with-alertmanager"},
 		{"cron", "use/keys-and-locks.md#run-a-cron-job-on-one-host"},
+		{"canary", "use/maintenance.md#canary-and-blue-green-deployments"},
+		{"blue green", "use/maintenance.md#canary-and-blue-green-deployments"},
+		{"disk space check", "use/monitoring.md#alert-without-taking-anything-out-of-dns"},
+		{"config file template", "use/lookups.md#fill-in-a-config-file-template"},
 		{"what happens when all instances fail", "use/services.md#when-all-instances-fail-together"},
 	}
 
