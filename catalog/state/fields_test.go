@@ -103,8 +103,13 @@ func TestOnlyInstancesNeedPutLaterFields(t *testing.T) {
 		}
 	}
 
-	if levels.Newest[catalog.Locality]() > 0 || levels.Newest[catalog.CheckDefinition]() > 0 {
-		t.Error("so must they for a later field inside a node or a check")
+	if levels.Newest[catalog.Locality]() > 0 {
+		t.Error("putNode must treat a change of only a later field of the locality as putLaterFields does")
+	}
+
+	if replicated := fullCheckDefinition().Probe(); levels.At(0, replicated) != replicated {
+		t.Error("putCheck must treat a change of only a later field of the definition as putLaterFields does. " +
+			`If observers do not need the field, see "Options that stay at the agent" in DESIGN.md`)
 	}
 }
 
@@ -121,7 +126,7 @@ func storedStructs(t *testing.T) map[string]reflect.Type {
 				if inMap && levels.Of(f) > 0 {
 					t.Errorf("%v.%s is inside a map, where its level has no effect", of, f.Name)
 				}
-				if isStored(f) {
+				if isStored(of, f) {
 					found[of.String()] = of
 					visit(f.Type, inMap)
 				}
@@ -140,9 +145,8 @@ func storedStructs(t *testing.T) map[string]reflect.Type {
 	return found
 }
 
-func isStored(f reflect.StructField) bool {
-	onlyInFiles := f.Type == reflect.TypeFor[*catalog.DatabaseCheck]() // see TestTheCatalogGetsNoDatabaseCheck
-	return f.IsExported() && f.Tag.Get("json") != "-" && !onlyInFiles
+func isStored(of reflect.Type, f reflect.StructField) bool {
+	return f.IsExported() && f.Tag.Get("json") != "-" && !staysAtAgent(of, f)
 }
 
 // A struct that a release stores gets new fields only with a tag `level`. The file changes only with releasedLevel.
@@ -157,7 +161,7 @@ func TestNewFieldsHaveALevel(t *testing.T) {
 			if level > catalog.Level || level > 0 && !omitted {
 				t.Errorf("%s.%s needs a level up to %d, and omitempty or omitzero", name, f.Name, catalog.Level)
 			}
-			if isStored(f) && level <= releasedLevel {
+			if isStored(of, f) && level <= releasedLevel {
 				released[name] += strings.TrimSuffix(fmt.Sprintf(" %s@%d", cmp.Or(key, f.Name), level), "@0")
 			}
 		}
@@ -169,7 +173,8 @@ func TestNewFieldsHaveALevel(t *testing.T) {
 	}
 	for line := range strings.Lines(string(want)) {
 		if name, _, _ := strings.Cut(line, ":"); released[name] != line {
-			t.Errorf("a new field needs the tag level:\"%d\"\ngot  %swant %s", releasedLevel+1, released[name], line)
+			t.Errorf("a new field needs the tag level:\"%d\", unless it stays at the agent (see DESIGN.md)\ngot  %swant %s",
+				releasedLevel+1, released[name], line)
 		}
 	}
 }
