@@ -27,6 +27,7 @@ var pages = []string{
 	"catalog/local/DESIGN.md",
 	"consensus/DESIGN.md",
 	"consensus/leader/DESIGN.md",
+	"consensus/liveness/DESIGN.md",
 }
 
 // notNames look like names of Go, and are something else.
