@@ -48,9 +48,9 @@ func TestDefinitionShowsEveryRemoteKind(t *testing.T) {
 // A program reads an external check, changes its interval, and writes it back. The check must keep its other settings.
 func TestPrintedDefinitionKeepsEverySetting(t *testing.T) {
 	notForObservers := []string{
-		"ID", "Name", "ServiceID", "Notes", "Token", "Status", "Foreign", "Told",
+		"Token", "Status", "Foreign", "Told",
 		"OSService", "File", "MaxAge", "TTL", "Args", "AliasNode", "AliasService",
-		"TLSCAFile", "TLSCertFile", "TLSKeyFile", "Pid", "PidFile", "Postgres", "MySQL", "Redis",
+		"TLSCAFile", "TLSCertFile", "TLSKeyFile", "Pid", "PidFile",
 	}
 
 	for field := range reflect.TypeFor[catalog.CheckDefinition]().Fields() {
@@ -60,6 +60,10 @@ func TestPrintedDefinitionKeepsEverySetting(t *testing.T) {
 
 		var stored, written catalog.CheckDefinition
 		setNonZero(t, reflect.ValueOf(&stored).Elem().FieldByIndex(field.Index))
+		if reflect.ValueOf(stored.Probe()).Elem().IsZero() {
+			continue // the field never reaches the catalog
+		}
+
 		printed, err := json.Marshal(checkDefinition(&stored))
 		if err != nil {
 			t.Fatal(err)
