@@ -207,7 +207,7 @@ func (p *pathList) String() string { return strings.Join(*p, " ") }
 func agentFlags(paths *pathList) []cli.Flag {
 	flags := []cli.Flag{
 		console.SwitchFlag("dev", "run a server on loopback that keeps everything in memory, with the UI"),
-		console.SwitchFlag("check", "start nothing; exit with 1 if an agent should not be restarted with these flags and files"),
+		console.SwitchFlag("check", "only check whether it is safe to restart an agent with these flags and files, and exit with 1 if not"),
 		console.SwitchFlag("dry-run", "with -adopt-consul, while Consul still runs: list what the adoption would lose, and start nothing"),
 		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
 		&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "read the *.json and *.hcl files of `DIR` in alphabetical order (repeatable)"},

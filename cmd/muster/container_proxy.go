@@ -21,9 +21,11 @@ func (s *commandSet) containerProxyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "containers-door",
 		Usage: "let an agent without privileges watch the container engine",
-		Description: "Anyone who can open a container engine's socket has root access to its host. This command runs as root, or as a user who can open it, and gives the\n" +
-			"agent a socket that only shows containers: it passes on GET requests for the list of containers, for one of them, and for events,\n" +
-			"without any variables and labels but SERVICE_. The socket belongs to the group of the command. The unit muster-containers runs it.",
+		Description: "Anyone who can open a container engine's socket has root access to its host, so the agent should not be able to.\n" +
+			"This command runs as root, or as a user who can open that socket, and gives the agent a read-only socket instead.\n" +
+			"It passes on only GET requests for the list of containers, for a single container, and for events. From the replies,\n" +
+			"it removes all environment variables and labels except those that begin with SERVICE_.\n" +
+			"The new socket belongs to the group as which the command runs. The unit muster-containers runs this command.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "engine", Usage: "`SOCKET` of the engine", DefaultText: "that of Docker, else that of Podman"},
 			&cli.StringFlag{Name: "socket", Usage: "`SOCKET` to make for the agent", Value: docker.EngineSockets[0]},

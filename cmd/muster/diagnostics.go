@@ -289,7 +289,7 @@ func (s *commandSet) validateCommand() *cli.Command {
 		ArgsUsage: "PATH...",
 		Flags: []cli.Flag{
 			console.SwitchFlag("quiet", "print nothing if everything is valid"),
-			console.SwitchFlag("as-agent", "fail only for what keeps an agent from starting; other problems are warnings"),
+			console.SwitchFlag("as-agent", "fail only for mistakes that keep an agent from starting, and report the others as warnings"),
 			&cli.StringFlag{Name: "config-format", Usage: "`FORMAT`, json or hcl, as for Consul; a file that an agent would skip is then a mistake"},
 			console.FormatFlag(),
 		},

@@ -29,7 +29,7 @@ func (s *commandSet) methodCommands() []*cli.Command {
 		&cli.StringFlag{Name: "display-name", Usage: "a `NAME` for people"},
 		&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the method"},
 		&cli.DurationFlag{Name: "max-token-ttl", Usage: "its tokens expire after `TIME`, at least 1m", DefaultText: "never"},
-		&cli.IntFlag{Name: "max-tokens", Usage: "it may have `N` tokens, and one workload a quarter of them", Value: acl.DefaultMaxTokens},
+		&cli.IntFlag{Name: "max-tokens", Usage: "the method may have at most `N` tokens, of which a single workload may have a quarter", Value: acl.DefaultMaxTokens},
 		&cli.StringFlag{Name: "token-locality", Usage: "its tokens are `local` or global", DefaultText: "local"},
 	}
 	return []*cli.Command{

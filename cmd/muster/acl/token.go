@@ -20,7 +20,8 @@ func (s *commandSet) tokenCommands() []*cli.Command {
 			console.SwitchFlag("local", "the token is valid only in this datacenter"), variableFlag(),
 		}, grantFlags("", true)), newToken),
 		s.tokenReadCommand(),
-		tokenKind.update(s, "A list replaces that of the token, and -append-... adds to it. Settings without a flag stay unchanged.",
+		tokenKind.update(s, "A flag such as -policy-name replaces the token's whole list, whereas the -append-... flags add to it.\n"+
+			"Settings without a flag stay unchanged.",
 			slices.Concat(tokenKind.idFlags(
 				&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the token"}, variableFlag(), replaceTemplateFlag(),
 				console.SwitchFlag("merge-policies", "add policies, as -append-policy-name does"), console.SwitchFlag("merge-roles", "add roles"),

@@ -55,7 +55,7 @@ func (s *commandSet) dnssecEnableCommand() *cli.Command {
 }
 
 func forceSigningFlag() cli.Flag {
-	return console.SwitchFlag("force", "sign although secondaries that are not in dns_config.transfer.signers then get no more copies")
+	return console.SwitchFlag("force", "sign the zones even though secondaries that are not in dns_config.transfer.signers will get no more transfers")
 }
 
 func (s *commandSet) dnssecStatusCommand() *cli.Command {
@@ -107,8 +107,9 @@ func (s *commandSet) dnssecRollCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "roll",
 		Usage: "replace the key step by step, without an interruption",
-		Description: "The new key starts to sign after a day. The old one remains a trust anchor until you confirm with -confirm that all resolvers have the new one, " +
-			"or with -timed until resolvers that follow RFC 5011 have learned it by themselves.",
+		Description: "The new key starts to sign after a day. The old key remains a trust anchor until you run this command with -confirm,\n" +
+			"to say that all resolvers have the new key. With -timed, the old key is removed automatically instead, once resolvers\n" +
+			"that follow RFC 5011 have had time to learn the new key.",
 		Flags: console.AgentFlags(
 			console.SwitchFlag("confirm", "all resolvers have the new trust anchor: remove the old key"),
 			console.SwitchFlag("timed", "all resolvers follow RFC 5011: remove the old key automatically"),

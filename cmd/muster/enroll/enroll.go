@@ -116,15 +116,15 @@ func (s *commandSet) enrollCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "enroll",
 		Usage: "join a secured cluster with an invitation",
-		Description: "It asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
-			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing,\n" +
-			"unless the host was revoked for its absence: then it enrolls again. A new invitation from\n" +
-			"`muster invite create -node` replaces the host's key and restarts its agent, unless you add -if-needed.",
+		Description: "The command asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
+			"The host gets a certificate that renews itself, the gossip keys and a token.\n" +
+			"Running the command again normally changes nothing. But a host that was revoked for being away too long enrolls again.\n" +
+			"And a new invitation from `muster invite create -node` replaces the host's key and restarts its agent, unless you add -if-needed.",
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
 			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `TIME` while the network, the servers or the clock are not ready, " +
-				"or a client that is gone has the name", DefaultText: "one attempt"},
+				"or while this node's name still belongs to a client that is gone", DefaultText: "one attempt"},
 			console.SwitchFlag("if-needed", "keep the key of a host that has enrolled, even if the invitation names its node"),
 			console.SwitchFlag("restore", "only restore a deleted enrolment.json, with the host's token. It needs no invitation"),
 			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},

@@ -26,12 +26,12 @@ func (s *commandSet) initCommand() *cli.Command {
 		Name:  "init",
 		Usage: "start a secured cluster with this host as its first server",
 		Description: "Gossip is encrypted, the server port needs certificates, and ACLs deny by default.\n" +
-			"Other hosts join with `muster enroll` and one of the invitations that init prints. It overwrites no cluster.",
+			"Other hosts join with `muster enroll` and one of the invitations that init prints. init never overwrites an existing cluster.",
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1, or that of an earlier run"},
 			&cli.StringFlag{Name: "domain", Usage: "`NAME` of the cluster's DNS zone, which all hosts inherit", DefaultText: "consul, or that of an earlier run"},
 			&cli.BoolFlag{Name: "in-place", Usage: "begin to secure the running, open cluster of this server, and keep its data"},
-			&cli.StringFlag{Name: "snapshot", Usage: "found the cluster in `FILE` again, with its CA, hosts and tokens, after all its servers are lost"},
+			&cli.StringFlag{Name: "snapshot", Usage: "after all servers are lost, rebuild the cluster from the snapshot in `FILE`, with its CA, hosts and tokens"},
 			&cli.StringFlag{Name: "gossip-key-file", Usage: "with -snapshot: a surviving host's gossip/keyring.json, or a `FILE` with the key"},
 			&cli.StringSliceFlag{Name: "revoke", Usage: "with -snapshot: do not admit the host `NODE` again (repeatable)"},
 		),

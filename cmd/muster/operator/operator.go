@@ -30,7 +30,7 @@ func Command(c *console.Console) *cli.Command {
 				Subcommands: []*cli.Command{s.autopilotGetCommand(), s.autopilotHealthCommand(), s.autopilotSetCommand(), s.autopilotStateCommand()},
 			},
 			{
-				Name: "brake", Usage: "services that DNS keeps answering because too many instances failed at once",
+				Name: "brake", Usage: "list and lift brakes, which keep failing instances in DNS when too many fail at once",
 				Subcommands: []*cli.Command{s.brakeListCommand(), s.brakeLiftCommand()},
 			},
 			s.datacenterCommand(),

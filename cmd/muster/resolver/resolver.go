@@ -41,7 +41,7 @@ func (s *commandSet) applyCommand() *cli.Command {
 		Name:  "apply",
 		Usage: "write the resolver's configuration, reload the resolver, and check",
 		Description: "apply never touches files that muster did not write, or that someone has edited since. It reverts what the resolver's own checker rejects.\n" +
-			"The exit code is 0 if muster answers at every hop.",
+			"The exit code is 0 if every step of `muster resolver check` then gets muster's answer.",
 		Flags: console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), noAnchorsFlag(), containersFlag(forContainers),
 			console.SwitchFlag("dry-run", "show the plan, and write nothing"))...),
 		Action: s.apply,

@@ -22,10 +22,10 @@ func (s *commandSet) checksCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "checks",
 		Usage: "list the agent's checks and their status, worst first",
-		Description: "Age is the age of the status; \"+\" means that it may be older. Next is when the check runs next, or when a ttl check\n" +
-			"expires. Changes counts the status changes in the last hour, as far as the agent remembers them.\n" +
-			"Listener is \"watched\" or \"closed\" if the agent probes at once when the target's listening socket closes or opens.\n" +
-			"With \"remote\", \"hidden\" (as behind NAT), \"unavailable\" and \"off\", only the interval applies.",
+		Description: "Age says how long the check has had its status, and a \"+\" means that it may be longer. Next says when the check runs\n" +
+			"again, or when a ttl check expires. Changes counts the changes of status in the last hour that the agent remembers.\n" +
+			"If Listener is \"watched\" or \"closed\", the agent probes as soon as the target's listening socket closes or opens.\n" +
+			"If it is \"remote\", \"hidden\" (for example behind NAT), \"unavailable\" or \"off\", the agent waits for the interval.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "service", Usage: "list only checks of service `NAME`, or of the instance with that id"},
 			&cli.StringFlag{Name: "status", Usage: "list only checks with `STATUS`: passing, warning, critical"},

@@ -21,20 +21,23 @@ func (s *commandSet) drainCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "drain",
 		Usage: "take the agent's node, or an instance on it, out of DNS before it stops",
-		Description: "Starts maintenance, waits until clients no longer have older answers cached, and then makes\n" +
-			"the agent leave the cluster and stop. With -service it only returns, so that the caller can stop\n" +
-			"the service. Restarting the agent, or maint -disable, ends maintenance. It warns if a service loses\n" +
-			"its last instance. Without -service, -stay, -reason or -wait, it asks for confirmation on a terminal.",
+		Description: "Starts maintenance, and waits until the DNS answers that callers have cached have expired.\n" +
+			"With -service, the command then returns, so that you can stop that instance. Otherwise it drains the whole node,\n" +
+			"and then makes the agent leave the cluster and stop, unless you add -stay.\n" +
+			"The drain ends when you run `muster maint -disable`, or when the agent restarts.\n" +
+			"The command warns you if a service loses its last instance. On a terminal it asks for confirmation,\n" +
+			"unless you give -service, -stay, -reason or -wait.",
 		Flags: console.AgentFlags(
 			&cli.IntFlag{
 				Name: "min-others", DefaultText: "none",
-				Usage: "drain nothing unless each service keeps `N` other healthy instances, or is out of DNS here already",
+				Usage: "refuse to drain if a service would be left with fewer than `N` healthy instances. " +
+					"An instance that is already out of DNS can always be drained",
 			},
 			&cli.StringFlag{Name: "reason", Usage: "`TEXT` that says why", Value: "draining"},
 			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node; the agent does not leave"},
 			console.SwitchFlag("stay", "keep the agent in the cluster"),
 			console.YesFlag(),
-			&cli.DurationFlag{Name: "wait", Usage: "wait for `DURATION` instead of the longest TTL plus a second, and at least 3s"},
+			&cli.DurationFlag{Name: "wait", Usage: "wait for `DURATION`. Without this flag, the wait is the longest TTL plus a second, and at least 3s"},
 		),
 		Action: s.drain,
 	}

@@ -25,14 +25,14 @@ func (s *commandSet) historyCommand() *cli.Command {
 		Name:      "history",
 		Usage:     "show what happened to services, nodes and keys, and who did it",
 		UsageText: s.Name + " history [options] [SERVICE]",
-		Description: "Without SERVICE, -node or -key, it shows everything that the token may read, also leaders, ACLs and settings.\n" +
+		Description: "Without SERVICE, -node or -key, it shows everything that the token may read, including changes of the leader, ACLs and settings.\n" +
 			timeHelp,
 		Flags: console.ReadFlags(
 			&cli.StringFlag{Name: "node", Usage: "only the node `NAME` and its instances"},
 			&cli.StringFlag{Name: "key", Usage: "only keys that start with `PREFIX`"},
 			&cli.StringFlag{Name: "since", Usage: "start at `TIME`", DefaultText: "all that is kept"},
 			&cli.StringFlag{Name: "until", Usage: "end at `TIME`", DefaultText: "now"},
-			&cli.IntFlag{Name: "limit", Usage: "show about `N` events; the busiest instances and keys lose their oldest first", Value: 200},
+			&cli.IntFlag{Name: "limit", Usage: "show about `N` events. If there are more, the oldest events of the busiest instances and keys are left out", Value: 200},
 		),
 		Action: s.history,
 	}

@@ -19,10 +19,11 @@ func (s *commandSet) maintCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "maint",
 		Usage: "take nodes or instances out of service",
-		Description: "Without flags, list the holds and what is in maintenance at the agent. -enable and -disable act on the\n" +
-			"agent's own node or instance. With -node, -service-name, -tag, -node-meta, -region or -zone they set or\n" +
-			"lift a hold. The servers store it, and it takes out all instances that match all of these, now or later.\n" +
-			"With -format json, the list lacks the holds. Use -holds for those.",
+		Description: "-enable and -disable start and end maintenance of this host, or with -service of one of its instances.\n" +
+			"If you add -node, -service-name, -tag, -node-meta, -region or -zone, they set or lift a hold instead. A hold is\n" +
+			"stored on the servers, and takes out every instance that matches all those flags, even if it registers later.\n" +
+			"Without flags, the command lists the holds and whatever is in maintenance on this host.\n" +
+			"With -format json, that list leaves out the holds, so use -holds to get them.",
 		Flags: console.AgentFlags(append(holdFlags(),
 			console.SwitchFlag("all", "list the maintenance of all hosts, as the catalog has it"),
 			console.SwitchFlag("enable", "turn maintenance on"),
