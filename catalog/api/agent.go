@@ -275,6 +275,14 @@ type AgentSamples struct {
 	Labels map[string]string
 }
 
+// DefaultTokenHeader is set if the agent's default token has stood in for a missing one. The agent then reports
+// filtering as it does for any other token.
+const DefaultTokenHeader = "X-Muster-Default-Token"
+
+// MissingRulesHeader is set on a list that is empty because the token can read nothing of what was asked for. It has the
+// rules that the token lacks, in the syntax of a policy.
+const MissingRulesHeader = "X-Muster-Missing-Rules"
+
 // WarningHeader is set on the response to a change that succeeded, but has a flaw that the caller should know.
 const WarningHeader = "X-Muster-Warning"
 

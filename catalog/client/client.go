@@ -147,8 +147,17 @@ func splitAddress(addr string, secure bool) (base url.URL, socket string, err er
 func (c *Client) Addr() string { return c.addr }
 
 // ResultsHidden reports whether ACLs may have filtered a response to this client. Agents report that only to callers
-// with a token. Without a token, it reports whether the default policy is deny.
+// with a token, which may be the agent's default one. Without a token, it reports whether the default policy is deny.
 func (c *Client) ResultsHidden() bool { return c.hidden.Load() }
+
+// mayBeFiltered reports whether ACLs may have left something out of a response.
+func mayBeFiltered(req *http.Request, resp *http.Response) bool {
+	anonymous := req.Header.Get(tokenHeader) == "" && resp.Header.Get(api.DefaultTokenHeader) == ""
+	if anonymous && resp.Header.Get("X-Consul-Default-Acl-Policy") == "deny" {
+		return true
+	}
+	return resp.Header.Get("X-Consul-Results-Filtered-By-Acls") == "true"
+}
 
 // TokenUnknown reports whether the agent has refused a request of this client because it does not know the token.
 func (c *Client) TokenUnknown() bool { return c.unknown.Load() }
@@ -204,7 +213,7 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 	if err != nil {
 		return nil, c.transportError(ctx, call, err)
 	}
-	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || req.Header.Get(tokenHeader) == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
+	if mayBeFiltered(req, resp) {
 		c.hidden.Store(true)
 	}
 	if text := resp.Header.Get(api.WarningHeader); text != "" && c.warn != nil {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"muster/catalog/api"
 )
 
 // Query holds the parameters that reads share. The zero value reads everything from the agent's datacenter, with
@@ -114,6 +116,10 @@ type Read struct {
 	Path, Name, Key string
 	Query           url.Values // without index and wait
 	Whole           bool       // fail if ACLs have filtered the result
+
+	// MissingRules, if set, is called with the rules that the token lacks if it can read nothing of what is asked for.
+	// Agents up to 0.8.0 do not report that.
+	MissingRules func(rules string)
 }
 
 // ErrFiltered means that ACLs have filtered a result that was wanted whole.
@@ -147,6 +153,9 @@ func (c *Client) Blocking(ctx context.Context, read Read, index uint64) (body []
 	}
 	if read.Whole && resp.Header.Get("X-Consul-Results-Filtered-By-Acls") == "true" {
 		return nil, 0, fmt.Errorf("%s %s: %s %w", call.method, call.fullPath(), c.addr, ErrFiltered)
+	}
+	if rules := resp.Header.Get(api.MissingRulesHeader); rules != "" && read.MissingRules != nil {
+		read.MissingRules(rules)
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		body = nil

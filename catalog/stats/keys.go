@@ -251,6 +251,8 @@ const (
 	Refused List = "acl.refused "
 	// GoneTokens says why the token of a service in the catalog is not valid any more, by service ID.
 	GoneTokens List = "acl.gone token of "
+	// IdleSettings has a sentence for each setting that ACLs keep from doing anything, such as a watch. They are numbered.
+	IdleSettings List = "acl.idle setting "
 )
 
 // The names in [Refused].

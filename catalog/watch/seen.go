@@ -31,7 +31,9 @@ func (p *Plan) changes(seen Seen, body json.RawMessage, index uint64) (data json
 	}
 	h := sha256.Sum256(body)
 	after = Seen{Index: index, Sum: hex.EncodeToString(h[:])}
-	if seen.Index == index || seen.Sum == after.Sum {
+
+	// The index does not count: another token may see other data at the same index.
+	if seen.Sum == after.Sum {
 		return nil, after, nil
 	}
 	return body, after, nil

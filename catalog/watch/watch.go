@@ -1,8 +1,10 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -11,6 +13,10 @@ import (
 // Reader performs a blocking read. Index 0 does not wait. The body is nil if the resource does not exist, and belongs
 // to the caller.
 type Reader func(ctx context.Context, r Request, index uint64) (body []byte, at uint64, err error)
+
+// ErrHidden is what a Reader may return, also wrapped, if ACLs hide everything that is watched. It counts as a failure,
+// so the handler does not run.
+var ErrHidden = errors.New("ACLs hide everything that is watched")
 
 // Watch runs a plan.
 type Watch struct {
@@ -78,6 +84,9 @@ type handlerError struct{ error }
 // poll reads once, and calls the handler if anything is new.
 func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) {
 	body, index, err := w.Read(ctx, w.Plan.Request(), 0)
+	if errors.Is(err, ErrHidden) {
+		return 0, cmp.Or(w.startAfresh(seen), err)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -102,6 +111,22 @@ func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) 
 		return index, handlerError{err}
 	}
 	return index, nil
+}
+
+// startAfresh turns a watch of events that has never seen one into a new watch, which skips the earlier events.
+//
+// Up to 0.8.0, a watch whose token could read no events recorded that there were none. Once it got a better token, it
+// would take all the events of the past months for new ones, and run their deployments again.
+func (w *Watch) startAfresh(seen *Seen) error {
+	if w.Plan.Type != "event" || seen.Index == 0 || len(seen.Events) > 0 {
+		return nil
+	}
+
+	*seen = Seen{}
+	if w.File == "" {
+		return nil
+	}
+	return seen.save(w.File)
 }
 
 // await blocks until the resource's index differs from index.

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -52,8 +51,8 @@ func (a *Agent) Reload() (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// reloadWarnings returns the warnings that are new, and one for each overridden value, each service that DNS lacks
-// and each single_primary that has no effect yet.
+// reloadWarnings returns the warnings that are new, and one for each overridden value, each service that DNS lacks,
+// each single_primary that has no effect yet, and each setting that ACLs keep from doing anything.
 func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 	warnings := slices.DeleteFunc(slices.Clone(next.Warnings), func(w string) bool {
 		known := slices.Contains(old.Warnings, w) || strings.Contains(w, ": skipped: ") // the first line has those
@@ -64,21 +63,15 @@ func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 	if a.enforcer == nil || !a.node.Ready() {
 		return warnings
 	}
-	snap := a.node.State.Snapshot()
-	for _, s := range next.Services {
-		tokens := a.enforcer.Tokens()
-		if !a.enforcer.DeniesService(snap, cmp.Or(string(s.Token), tokens.ForServices()), s.Name) {
-			continue
+	for i := range next.Services {
+		if warning := a.refusedService(next.NodeName, &next.Services[i]); warning != "" {
+			warnings = append(warnings, warning)
 		}
-
-		effect := fmt.Sprintf("DNS leaves out service %q", s.Name)
-		if known := snap.Instance(next.NodeName, cmp.Or(s.ID, s.Name)); known != nil && known.Name == s.Name {
-			effect = fmt.Sprintf("DNS keeps service %q as it was last registered", s.Name)
-		}
-		warnings = append(warnings, effect+", because ACLs refuse its registration. "+
-			"Give it a token that may write it; an enrolled host's own token writes only the services of its invitation")
 	}
-	return warnings
+	if warning := a.refusedDNS(); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return append(warnings, a.idleSettings()...)
 }
 
 // followFiles applies changes of the files until ctx ends.

@@ -111,6 +111,7 @@ func (a *Agent) Start() error {
 	a.watches.Set(a.config().Watches)
 	if a.isMember() {
 		a.background("remote execution", a.runRemoteExec)
+		a.background("remote execution rule", a.logMissingExecRule)
 	}
 	if cfg := a.config(); cfg.AutoReload && cfg.Origin != nil {
 		a.background("automatic reload", a.followFiles)

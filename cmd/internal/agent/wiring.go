@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"time"
 
-	"muster/catalog/acl"
 	"muster/catalog/acl/auth"
 	"muster/catalog/client"
 	"muster/catalog/health"
@@ -255,15 +254,11 @@ func (a *Agent) discardsOutput() bool { return a.config().DiscardCheckOutput }
 // maxExternalProbes limits the concurrent probes for other nodes.
 const maxExternalProbes = 128
 
-// buildWatches builds the watch manager. A watch without a token reads with the agent's default token.
+// buildWatches builds the watch manager.
 func (a *Agent) buildWatches(cfg *config.Config) error {
 	const dir = "watches"
-	a.watches = watches.New(datadir.Path(cfg.DataDir, dir), func(token acl.Secret) (*client.Client, error) {
-		if token == "" && a.enforcer != nil {
-			token = a.enforcer.Tokens().Default
-		}
-		return a.selfClient(string(token))
-	}, a.logs.With("component", "watch"))
+	agent := watches.Agent{Datacenter: cfg.Datacenter, Client: a.selfClient, Tokens: a.ownTokens, MissingRules: a.missingRules}
+	a.watches = watches.New(datadir.Path(cfg.DataDir, dir), agent, a.logs.With("component", "watch"))
 	return datadir.MakeDir(cfg.DataDir, dir)
 }
 

@@ -82,6 +82,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Started: a.started,
 
 		MissingAddress: a.missingAddress,
+		IdleSettings:   a.idleSettings,
 
 		OwnDelay:   a.ownDelay,
 		Node:       a.node,

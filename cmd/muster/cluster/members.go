@@ -284,6 +284,9 @@ func (s *commandSet) rtt(c *cli.Context) error {
 	for i, name := range nodes {
 		at := slices.IndexFunc(coordinates, func(e api.CoordinateEntry) bool { return strings.EqualFold(e.Node, name) })
 		if at < 0 {
+			if !wan && agent.ResultsHidden() {
+				s.WarnOfACLs(fmt.Sprintf("ACLs may hide the coordinate. The request needs a token with this rule: node %q { policy = \"read\" }", name))
+			}
 			return fmt.Errorf("there is no coordinate of %q", name)
 		}
 		ends[i] = coordinates[at]

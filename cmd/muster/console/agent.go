@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
 )
 
 // AgentFlags returns a command's own flags, followed by those for connecting to an agent.
@@ -129,7 +130,15 @@ func (con *Console) NoResults(text string) string {
 	if con.client == nil || !con.client.ResultsHidden() {
 		return text
 	}
-	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or MUSTER_HTTP_TOKEN." + con.own.hint()
+	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or MUSTER_HTTP_TOKEN." + con.own.hint("")
+}
+
+// WarnOfACLs prints a warning that names missing rules, and says how to pass a token that has them.
+func (con *Console) WarnOfACLs(text string) {
+	con.Warnf("%s", text)
+	if hint := con.own.hint(text); hint != "" {
+		fmt.Fprintln(con.Stderr, terminal.WithoutControls(strings.TrimSpace(hint)))
+	}
 }
 
 // unreachableMessage explains what to do about an agent that cannot be reached.

@@ -224,7 +224,7 @@ func (con *Console) exit(err error) int {
 	}
 	hint := UntrustedHint(err)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusForbidden {
-		hint = con.own.hint()
+		hint = con.own.hint(refused.Message)
 	}
 	if unknown := con.unknownTokenHint(); unknown != "" && mentionsUnknownToken(err) {
 		hint = "\n" + unknown

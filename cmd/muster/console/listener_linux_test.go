@@ -150,7 +150,7 @@ func TestTheHostsTokenGoesOnlyToItsAgent(t *testing.T) {
 		}
 		defer agent.Close()
 		answer, err := agent.Raw(t.Context(), "/", nil, 100)
-		if got := fmt.Sprintf("%s%s %v", answer.Body, own.hint(), err); !strings.Contains(got, row.want) {
+		if got := fmt.Sprintf("%s%s %v", answer.Body, own.hint(""), err); !strings.Contains(got, row.want) {
 			t.Errorf("%+v: %s", row, got)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync/atomic"
 
 	"muster/cmd/internal/config"
@@ -56,7 +57,7 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 	file := OwnTokenFile(o.configDir)
 	if file == "" {
 		if !o.addressNamed {
-			o.advice.Store("\nNo token was sent. On an enrolled host, run the command with sudo.")
+			o.advice.Store(adviceToUseSudo)
 		}
 		return "", nil
 	}
@@ -67,7 +68,7 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 	case err != nil:
 		return "", fmt.Errorf("nothing was sent, because %w. Check that the agent runs, and who holds its port. If you trust that listener, add -token-file %s", err, file)
 	case file == filepath.Join(o.configDir, HostTokenFile):
-		o.advice.Store("\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file.")
+		o.advice.Store(adviceToManage)
 	default:
 		o.advice.Store("")
 	}
@@ -97,11 +98,32 @@ func (o *ownToken) dataDir() string {
 	return cmp.Or(settings.DataDir, DataDir)
 }
 
-// hint returns advice for a request that the agent has refused. o may be nil.
-func (o *ownToken) hint() string {
+// Advice for a refused request, by the token that was sent.
+const (
+	adviceToUseSudo = "\nNo token was sent. On an enrolled host, run the command with sudo."
+	adviceToManage  = "\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file."
+	tokenForKeys    = "Create a token with the permission, and pass it with -token-file or MUSTER_HTTP_TOKEN_FILE. " +
+		`See "Get a token for keys" in use/keys-and-locks.md.`
+)
+
+// aboutKeys matches a refusal or a missing rule that concerns keys, sessions or events.
+var aboutKeys = regexp.MustCompile(`(lacks permission '|these rules: )(key|session|event)`)
+
+// hint returns advice for a request that the agent has refused with the given text, which may be empty. o may be nil.
+func (o *ownToken) hint(refusal string) string {
 	if o == nil {
 		return ""
 	}
 	text, _ := o.advice.Load().(string) // empty before the first connection
+
+	// sudo does not help with keys, and the management token is far more than they need.
+	if aboutKeys.MatchString(refusal) {
+		switch text {
+		case adviceToUseSudo:
+			return "\nNo token was sent. " + tokenForKeys
+		case adviceToManage:
+			return "\nThe token of this host was sent, which is not meant for keys, locks or events. " + tokenForKeys
+		}
+	}
 	return text
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
@@ -163,6 +164,10 @@ func (s *commandSet) exec(c *cli.Context) error {
 	if endErr := session.end(); endErr != nil && err == nil { // this also deletes the job's keys
 		err = fmt.Errorf("the session could not be ended, and will expire: %w", endErr)
 	}
+	if r.ended {
+		filters := &catalog.Event{NodeFilter: c.String("node"), ServiceFilter: c.String("service"), TagFilter: c.String("tag")}
+		s.warnOfAbsentNodes(ctx, r, filters)
+	}
 	return err
 }
 
@@ -201,6 +206,7 @@ type execReport struct {
 	nodes          map[string]*execNode
 	seen           map[string]bool // keys already handled
 	done, failed   int
+	ended          bool      // the summary has been printed
 	membersChecked time.Time // last check for failed nodes
 }
 
@@ -403,6 +409,7 @@ func (r *execReport) printLine(format string, args ...any) {
 
 // end prints the summary. It returns an error unless the command succeeded on every node.
 func (r *execReport) end(outstanding int) error {
+	r.ended = true
 	r.printLine("%d / %d node(s) completed / acknowledged", r.done, len(r.nodes))
 	lost := r.lost()
 	switch {

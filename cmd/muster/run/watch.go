@@ -70,14 +70,14 @@ func (s *commandSet) watch(c *cli.Context) error {
 		return err
 	}
 	if c.NArg() == 0 {
-		return s.watchOnce(c, plan, watchReader(agent))
+		return s.watchOnce(c, plan, s.watchReader(agent))
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
 	argv := s.argv(c, c.Args().Slice())
 	reached := false
 	w := watch.Watch{
-		Plan: plan, Read: watchReader(agent), Debounce: watchDebounce,
+		Plan: plan, Read: s.watchReader(agent), Debounce: watchDebounce,
 		Handle: func(ctx context.Context, index uint64, result json.RawMessage) error {
 			reached = true
 			return s.handle(ctx, argv, index, result)
@@ -102,10 +102,24 @@ func (s *commandSet) watchOnce(c *cli.Context, plan watch.Plan, read watch.Reade
 	return s.ShowJSON(now, "    ")
 }
 
-// watchReader adapts a client to watch.Reader.
-func watchReader(agent *client.Client) watch.Reader {
+// watchReader adapts a client to watch.Reader. It warns when the token can read nothing of what is watched, at the start
+// or after a change of its policies.
+func (s *commandSet) watchReader(agent *client.Client) watch.Reader {
+	warnedOf := ""
+
 	return func(ctx context.Context, r watch.Request, index uint64) ([]byte, uint64, error) {
-		return agent.Blocking(ctx, client.Read{Path: r.Path, Name: r.Name, Key: r.Key, Query: r.Query}, index)
+		missing := ""
+		read := client.Read{Path: r.Path, Name: r.Name, Key: r.Key, Query: r.Query}
+		read.MissingRules = func(rules string) { missing = rules }
+
+		body, at, err := agent.Blocking(ctx, read, index)
+		if err == nil && missing != warnedOf {
+			warnedOf = missing
+			if missing != "" {
+				s.WarnOfACLs("ACLs hide the result, because the request needs a token with these rules: " + missing)
+			}
+		}
+		return body, at, err
 	}
 }
 

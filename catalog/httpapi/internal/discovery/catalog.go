@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/acl/needs"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
@@ -33,6 +34,7 @@ func (h *handlers) datacenters(*endpoint.Request) (endpoint.Response, error) {
 }
 
 func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) {
+	r.Needs = needs.ForNodes()
 	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleNode)
 	if err != nil {
 		return endpoint.Response{}, err
@@ -55,6 +57,7 @@ func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) 
 // catalogServices maps every service to the tags of its instances. ?filter and ?node-meta select the instances. The
 // index moves with every change of an instance, because proxies wait on it to learn of new addresses.
 func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, error) {
+	r.Needs = needs.ForService("")
 	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
 	if err != nil {
 		return endpoint.Response{}, err

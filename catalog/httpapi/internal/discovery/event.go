@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/acl/needs"
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
@@ -95,6 +96,8 @@ func (h *handlers) readEvents(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+
+	r.Needs = needs.ForEvents(r.Query.Get("name"))
 
 	// A watcher needs no leader, because it is woken when the state catches up. An error would do harm: Consul's watchers
 	// then forget their place, and run the whole list again.

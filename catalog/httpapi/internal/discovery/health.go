@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/acl/needs"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/filter"
@@ -38,6 +39,7 @@ func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+	r.Needs = needs.ForService(service)
 	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksOfService(service), snap.ServiceIndex(service)
 	})
@@ -50,6 +52,7 @@ func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
 	if st != "any" && st != "unknown" && !st.Valid() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(st))
 	}
+	r.Needs = needs.ForNodes()
 	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
 		return snap.ChecksIn(st)
 	})
@@ -118,6 +121,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+	r.Needs = needs.ForService(service)
 	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
 	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		entries := []*api.ServiceEntry{}

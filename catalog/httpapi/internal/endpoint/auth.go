@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/acl/needs"
 )
 
 // ACL is what the agent provides for enforcement and for the ACL routes.
@@ -107,12 +108,20 @@ func (d *Dispatcher) chooseRules(r *Request, rt *Route, m Method) {
 // secretOf returns the token of a request. The default token replaces a missing one only at the agent that the client
 // asked. Otherwise anyone who connects to the server port would get that server's permissions.
 func (d *Dispatcher) secretOf(r *Request) string {
-	secret := acl.Presented(r.Query.Get("token"), r.Header.Get("X-Consul-Token"), r.Header.Get("Authorization"))
+	secret := r.presentedSecret()
 	if secret == "" && !FromAgent(r.Request) && !r.Forwarded() {
 		secret = string(d.ACL.Config().Tokens.Default)
 	}
 	return secret
 }
+
+// presentedSecret returns the token that the caller has sent, or "".
+func (r *Request) presentedSecret() string {
+	return acl.Presented(r.Query.Get("token"), r.Header.Get("X-Consul-Token"), r.Header.Get("Authorization"))
+}
+
+// usesDefaultToken reports whether the agent's default token stands in for a missing one.
+func (r *Request) usesDefaultToken() bool { return r.auth.secret != "" && r.presentedSecret() == "" }
 
 // unknownTokenTimeout limits the wait for a newer state that may contain an unknown token.
 const unknownTokenTimeout = 2 * time.Second
@@ -247,6 +256,20 @@ func (r *Request) WaiveFiltering() bool {
 	r.d.ACL.count(Refusal{Route: r.route, What: "results", Level: acl.Read.String(), Reported: true})
 	r.d.Log.Info("http request would get only part of the results", "method", r.Method, "route", r.route, "from", r.RemoteAddr, "accessor", r.auth.caller.AccessorID)
 	return true
+}
+
+// missingRules returns the rules without which the caller reads nothing of the response, or "". They depend only on the
+// caller's own policies, so they reveal nothing about the hidden data.
+func (r *Request) missingRules() string {
+	if len(r.Needs) == 0 || !r.auth.enforced || r.auth.caller.Authorizer == nil || r.ReportOnly() {
+		return ""
+	}
+
+	rules := needs.Missing(r.auth.caller.Authorizer, r.Needs)
+	if rules != "" && r.auth.caller.AccessorID == acl.DownPolicyID {
+		return rules + " # no token has them while the agent reaches no server, because of acl.down_policy"
+	}
+	return rules
 }
 
 // Readable returns the rows for which check returns nil. It is for the agent's own data; Request.Read filters the catalog.

@@ -122,6 +122,9 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, req *Request, rt *Route, m 
 	if d.ACL != nil {
 		d.chooseRules(req, rt, m)
 	}
+	if req.usesDefaultToken() { // before forwarding, because the next agent gets that token like any other
+		w.Header().Set(api.DefaultTokenHeader, "true")
+	}
 	res, forwarded, err := req.Forward(rt.Placement, req.Query.Get("dc"))
 	if forwarded || err != nil {
 		return res, err

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
 )
 
@@ -94,6 +95,9 @@ func (r *Request) send(w http.ResponseWriter, res *Response, gzipOK bool) {
 	r.d.setDefaultPolicyHeader(w.Header())
 	if r.Filtered && r.auth.secret != "" {
 		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
+	}
+	if rules := r.missingRules(); rules != "" {
+		w.Header().Set(api.MissingRulesHeader, rules)
 	}
 	if res.answer != nil {
 		res.answer.send(w, res, r.Has("pretty"), gzipOK)

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/acl/needs"
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
@@ -47,6 +48,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	key := r.Args["key"]
 	switch {
 	case r.Has("keys"):
+		r.Needs = needs.ForKeysBelow(key)
 		separator := r.Query.Get("separator")
 		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, index := snap.Keys(key, separator)
@@ -57,6 +59,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Result{Value: convert.NonNil(keys), Bytes: size, Index: index, Missing: len(keys) == 0 && key != ""}, h.checkList(r, key)
 		}))
 	case r.Has("recurse"):
+		r.Needs = needs.ForKeysBelow(key)
 		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			pairs, index := snap.Pairs(key)
 			size := 0
@@ -95,13 +98,10 @@ const pairBytes = 100
 // withSlashFallback looks up a key or prefix. "/a//b" falls back to "a/b" if it is missing or unreadable. Consul
 // redirects to the path without the extra slashes, and templates rely on that.
 func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
-	trimmed := strings.TrimLeft(key, "/")
-	for strings.Contains(trimmed, "//") {
-		trimmed = strings.ReplaceAll(trimmed, "//", "/")
-	}
+	trimmed := needs.FallbackKey(key)
 	return func(snap *state.Snapshot) (endpoint.Result, error) {
 		result, err := find(snap, key)
-		if err == nil && !result.Missing || errors.Is(err, endpoint.ErrNotShort) || trimmed == key || trimmed == "" {
+		if err == nil && !result.Missing || errors.Is(err, endpoint.ErrNotShort) || trimmed == key {
 			return result, err
 		}
 		other, err := find(snap, trimmed)

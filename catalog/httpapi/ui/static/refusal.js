@@ -13,7 +13,10 @@ export function refusal(text, own) {
   return "";
 }
 
-// hides reports whether ACLs may have filtered a response. Agents report that only to callers with a token.
+// hides reports whether ACLs may have filtered a response. Agents report that only to callers with a token, which may be
+// the agent's default one.
 export function hides(headers, own) {
-  return headers.get("X-Consul-Results-Filtered-By-ACLs") === "true" || !own && headers.get("X-Consul-Default-ACL-Policy") === "deny";
+  const anonymous = !own && !headers.get("X-Muster-Default-Token");
+  if (anonymous && headers.get("X-Consul-Default-ACL-Policy") === "deny") return true;
+  return headers.get("X-Consul-Results-Filtered-By-ACLs") === "true";
 }

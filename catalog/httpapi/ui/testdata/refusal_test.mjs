@@ -25,4 +25,6 @@ for (const [headers, own, want] of [
   [{ "X-Consul-Default-ACL-Policy": "deny" }, true, false],
   [{ "X-Consul-Default-ACL-Policy": "allow" }, false, false],
   [{ "X-Consul-Default-ACL-Policy": "allow", "X-Consul-Results-Filtered-By-ACLs": "true" }, true, true],
+  [{ "X-Consul-Default-ACL-Policy": "deny", "X-Muster-Default-Token": "true" }, false, false],
+  [{ "X-Consul-Default-ACL-Policy": "deny", "X-Muster-Default-Token": "true", "X-Consul-Results-Filtered-By-ACLs": "true" }, false, true],
 ]) assert.equal(hides(new Map(Object.entries(headers)), own), want);

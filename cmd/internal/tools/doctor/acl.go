@@ -46,6 +46,9 @@ func evaluateTokens(info stats.Values, now time.Time) []Finding {
 		out = append(out, t.evaluate(info, now)...)
 	}
 	out = append(out, evaluateRefusals(info)...)
+	for _, text := range slices.Sorted(maps.Values(info.List(stats.IdleSettings))) {
+		out = append(out, warn("use a token that has the rules: see reference/acls.md#when-a-token-can-do-nothing", "%s", text)...)
+	}
 	if len(out) == 0 {
 		return ok("ACLs are on, and the agent's own tokens have the permissions that they need")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"runtime"
+	"strconv"
 	"strings"
 	"time"
 
@@ -38,7 +39,8 @@ type Reporter struct {
 	Started              time.Time
 	OwnDelay             *owndelay.Meter
 	Node                 *cluster.Node
-	MissingAddress       func() string // why the agent has no address for the cluster, or ""
+	MissingAddress       func() string   // why the agent has no address for the cluster, or ""
+	IdleSettings         func() []string // says which settings ACLs keep from doing anything
 	Role                 RoleReporter
 	Forwarder            *rpc.Forwarder
 	Renewer              *enroll.Renewer // nil: the agent has not enrolled
@@ -244,6 +246,9 @@ func (rp *Reporter) addTokens(out stats.Values) {
 	node := rp.Node.Config().NodeName
 	rp.Enforcer.AddStats(out, snap, node, rp.Syncer.Refusals())
 	rp.Enforcer.AddGoneTokens(out, snap, node, rp.Store.ServiceTokens())
+	for i, text := range rp.IdleSettings() {
+		out.SetText(stats.IdleSettings.Item(strconv.Itoa(i+1)), text)
+	}
 
 	if !rp.Node.Config().Server {
 		out.SetFlag(stats.FeedNeedsToken, !showsCertificate(rp.Node.Certs))

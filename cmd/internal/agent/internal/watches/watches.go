@@ -3,15 +3,18 @@ package watches
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"muster/catalog/acl"
-	"muster/catalog/client"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/watch"
 	"muster/cmd/internal/config"
@@ -19,16 +22,21 @@ import (
 
 // Manager runs the configured watches. It is safe for concurrent use.
 type Manager struct {
-	dir       string // where each watch saves what it has handled; empty: nothing is saved
-	newClient func(token acl.Secret) (*client.Client, error)
-	log       *slog.Logger
+	dir   string // where each watch saves what it has handled; empty: nothing is saved
+	agent Agent
+	log   *slog.Logger
 
 	mu      sync.Mutex
 	running map[string]*runningWatch // by name
+
+	// listed has the values of running. Blind cannot take mu, which Set holds while it waits for a handler, and that
+	// handler may be running `muster info`.
+	listed atomic.Pointer[[]*runningWatch]
 }
 
 type runningWatch struct {
-	token  acl.Secret // the token it reads with
+	def    config.Watch
+	hidden atomic.Pointer[hiddenError] // of the last read; nil if it had none
 	cancel context.CancelFunc
 	done   chan struct{}
 }
@@ -36,20 +44,39 @@ type runningWatch struct {
 // debounce is how long a watch waits for further changes before its handler runs.
 const debounce = 100 * time.Millisecond
 
-// New returns a Manager without watches. dir must exist or be empty. newClient returns a client of this agent's HTTP API
-// for a watch's token, which may be empty; it is called for each read.
-func New(dir string, newClient func(token acl.Secret) (*client.Client, error), log *slog.Logger) *Manager {
-	return &Manager{dir: dir, newClient: newClient, log: log, running: map[string]*runningWatch{}}
+// New returns a Manager without watches. dir must exist or be empty.
+func New(dir string, agent Agent, log *slog.Logger) *Manager {
+	return &Manager{dir: dir, agent: agent, log: log, running: map[string]*runningWatch{}}
 }
 
-func (m *Manager) reader(token acl.Secret) watch.Reader {
-	return func(ctx context.Context, r watch.Request, index uint64) ([]byte, uint64, error) {
-		c, err := m.newClient(token)
-		if err != nil {
-			return nil, 0, err
-		}
-		return c.Blocking(ctx, client.Read{Path: r.Path, Name: r.Name, Key: r.Key, Query: r.Query}, index)
+// Blind returns a sentence for each watch whose token can read nothing of what it watches, sorted.
+func (m *Manager) Blind() []string {
+	listed := m.listed.Load()
+	if listed == nil {
+		return nil
 	}
+
+	var out []string
+	for _, r := range *listed {
+		if why := m.whyBlind(r); why != nil {
+			out = append(out, fmt.Sprintf("the handler of the %s does not run: %v", describe(r.def.Plan), why))
+		}
+	}
+
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+func (m *Manager) whyBlind(r *runningWatch) error {
+	if m.agent.isLocal(r.def.Plan) {
+		return m.agent.predict(r.def)
+	}
+
+	// Another datacenter has its own policies, so only its answers tell.
+	if hidden := r.hidden.Load(); hidden != nil {
+		return hidden
+	}
+	return nil
 }
 
 // Set starts and stops watches to match a configuration. Unchanged watches keep running. Set waits for the handlers of
@@ -62,7 +89,7 @@ func (m *Manager) Set(wanted []config.Watch) {
 		next[def.Name()] = def
 	}
 	for name, r := range m.running {
-		if def, keep := next[name]; !keep || def.Token != r.token {
+		if def, keep := next[name]; !keep || def.Token != r.def.Token {
 			r.cancel()
 			<-r.done
 			delete(m.running, name)
@@ -73,6 +100,7 @@ func (m *Manager) Set(wanted []config.Watch) {
 			m.running[name] = m.start(name, def)
 		}
 	}
+	m.listed.Store(new(slices.Collect(maps.Values(m.running))))
 	m.removeStale(next)
 }
 
@@ -91,13 +119,24 @@ func (m *Manager) Close() {
 
 func (m *Manager) start(name string, def config.Watch) *runningWatch {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &runningWatch{token: def.Token, cancel: cancel, done: make(chan struct{})}
-	log := m.log.With("watch", def.Plan.Type, "of", def.Plan.Key+def.Plan.Prefix+def.Plan.Service+def.Plan.Name)
+	r := &runningWatch{def: def, cancel: cancel, done: make(chan struct{})}
+	log := m.log.With("watch", def.Plan.Type, "of", subjectOf(def.Plan))
 	h := newHandler(def, log)
+
+	read := func(ctx context.Context, _ watch.Request, index uint64) ([]byte, uint64, error) {
+		body, at, err := m.agent.read(ctx, def, index)
+
+		hidden, _ := errors.AsType[*hiddenError](err)
+		if before := r.hidden.Swap(hidden); before == nil && hidden != nil {
+			log.Warn("watch can see nothing, so its handler does not run", "lacks", hidden.rules)
+		}
+		return body, at, err
+	}
+
 	run := watch.Watch{
-		Plan: def.Plan, Read: m.reader(def.Token), Handle: h.handle, Debounce: debounce,
+		Plan: def.Plan, Read: read, Handle: h.handle, Debounce: debounce,
 		Failed: func(err error, times int) error {
-			if times == 1 { // log only the first of a series of failures
+			if times == 1 && !errors.Is(err, watch.ErrHidden) { // log only the first of a series of failures
 				log.Warn("watch failed, trying again", "error", err)
 			}
 			return nil
