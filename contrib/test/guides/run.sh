@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
 # Follows start.md and then the guides of use/ on the same four booted hosts, with Debian's defaults. The commands and
 # files come from the pages. The services run on web1, and a caller on server1 judges them by their names.
-# Usage: contrib/test/guides/run.sh [MUSTER-BINARY]. Needs root.
+# Usage: contrib/test/guides/run.sh [MUSTER-BINARY [PART...]]. Needs root.
+# The part "start" always runs first. "keys" and "web" need only that, and each later part builds on those from "web" on.
 . "$(dirname "$0")/../lib.sh"
 setup "$@"
-isolate -m || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
+parts=("${@:2}")
+[ ${#parts[@]} -gt 0 ] || parts=(keys web databases tools boot)
+isolate -m -- "$MUSTER" "${parts[@]}" || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
 . "$repo/contrib/test/lib/debian.sh"
@@ -28,8 +31,7 @@ for host in "${hosts[@]}"; do
   on "$host" sh -c 'dpkg -i /packages/new/*.deb' >/dev/null
 done
 
-# Each part builds on those before it.
-for part in start web databases tools boot; do
+for part in start "${parts[@]}"; do
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/guides/$part.sh"
 done

@@ -1,26 +1,9 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# TTLs, keys, the history, Prometheus and the UI.
+# TTLs, Prometheus and the UI.
 
 open_page use/lookups.md
 define server1 service_ttl ttl
 await_match 30 'answers have the TTL' '*consul.?5?IN*' call dig +noall +answer web.service.consul
-
-open_page use/keys-and-locks.md
-save server1 hcl key_prefix /root/app.hcl
-run server1 'token create' >/dev/null
-call cat /root/app.token | on web1 install -m 600 /dev/stdin /root/app.token
-
-# shellcheck disable=SC2034 # for the function shell
-token_line=$(block web1 sh MUSTER_HTTP_TOKEN_FILE)
-enter web1 'put app/color blue'
-is blue run server1 'color?raw'
-is 'my turn' enter web1 "lock app/migrate 'echo"
-enter web1 'muster event'
-is v1.4.3 enter server1 '-type event'
-unset token_line
-
-open_page use/history.md
-await_match 30 'the history names the token' '*app/color*by token app *' call muster history -key app/
 
 open_page use/monitoring.md
 for host in "${hosts[@]}"; do
