@@ -210,3 +210,33 @@ func TestRunFailures(t *testing.T) {
 		t.Errorf("without a directory to keep the index in: %v", got)
 	}
 }
+
+// After a restart with another token, the same index may have other data.
+func TestRunWithAnotherToken(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "w")
+
+	got, _ := runWatch(t, &source{index: 5, body: `[]`}, "nodes", file, nil, settle)
+	expect(t, got, "5 []")
+
+	got, _ = runWatch(t, &source{index: 5, body: `["a"]`}, "nodes", file, nil, settle)
+	expect(t, got, `5 ["a"]`)
+}
+
+// A watch that could never see an event does not take the earlier ones for new when it gets a token. One that has seen
+// events keeps its place.
+func TestRunAfterEventsWereHidden(t *testing.T) {
+	for before, want := range map[string][]string{
+		`[]`:           nil,
+		`[{"ID":"a"}]`: {`6 [{"ID":"b"}]`},
+	} {
+		file := filepath.Join(t.TempDir(), "w")
+		for _, s := range []*source{{index: 5, body: before}, {err: ErrHidden}} {
+			if _, err := runWatch(t, s, "event", file, nil, settle); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		got, _ := runWatch(t, &source{index: 6, body: `[{"ID":"a"},{"ID":"b"}]`}, "event", file, nil, settle)
+		expect(t, got, want...)
+	}
+}

@@ -65,7 +65,7 @@ func TestExec(t *testing.T) {
 		code        int
 		stderr      string
 	}{
-		{"exec echo a b", "", []string{"2 / 2 node(s) completed / acknowledged", "==> n1: finished with exit code 0", "==> n2: finished with exit code 0", "n1: a b", "n2: a b"}, 0, ""},
+		{"exec echo a b", "", []string{"2 / 2 node(s) completed / acknowledged", "==> n1: finished with exit code 0", "==> n2: finished with exit code 0", "n1: a b", "n2: a b"}, 0, "1 matching node(s) did not answer: n3."},
 		{"exec -service web -verbose echo $HOME;id", "", []string{"1 / 1 node(s) completed / acknowledged", "==> n2: acknowledged", "==> n2: finished with exit code 0", "n2: $HOME;id"}, 0, ""},
 		{"exec -node n[12] id -u", "", []string{"==> n2: finished with exit code 126", "n2: remote_exec_allow of this agent does not have the command"}, 1, "failed on 1 node(s)"},
 		{"exec -node n1 -shell echo x; echo y >&2; exit 3", "", []string{"==> n1: finished with exit code 3", "n1: x", "n1: y"}, 1, "failed on 1 node(s)"},

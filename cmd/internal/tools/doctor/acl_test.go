@@ -26,6 +26,8 @@ func TestEvaluateTokens(t *testing.T) {
 			"warn the token in acl.tokens.default (x) expires at 2026-12-25T00:00:00Z. From then on HTTP requests without a token are refused"},
 		{"refused registrations", tokenFindings(map[string]string{"refused service a": "ACL not found", "refused service b": "ACL not found"}, now),
 			"FAIL ACLs refuse the registration of service a, service b: ACL not found"},
+		{"a watch that can see nothing", tokenFindings(map[string]string{"idle setting 1": "the handler does not run"}, now),
+			"warn the handler does not run"},
 		{"the same mode, or an older release", evaluateModes("deny", "deny", ""), ""},
 		{"a client without ACLs", evaluateModes("deny", "off"), `FAIL ACL modes differ: it is "off" on n1, and "deny" on the servers`},
 		{"during the switch", evaluateModes("deny+report", "deny", "off"), `warn ACL modes differ: it is "deny" on n1, and "deny+report" on the servers` + "\n" +

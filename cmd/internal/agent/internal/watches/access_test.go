@@ -1,0 +1,110 @@
+package watches
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"muster/catalog/acl"
+	"muster/catalog/acl/needs"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/watch"
+	"muster/cmd/internal/config"
+)
+
+// The answers of a fake agent to a token.
+const (
+	full   = "full"
+	empty  = "empty"  // there really is nothing
+	hidden = "hidden" // empty, with the header that names the missing rules
+	silent = "silent" // hidden by a server of 0.8.0, so that only the local catalog tells
+	gone   = "gone"   // the token is unknown
+)
+
+// fakeAgent has the default token "default" and the host's token "host". It records the tokens that are sent.
+func fakeAgent(answers map[string]string, sent *[]string) Agent {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		secret := r.Header.Get("X-Consul-Token")
+		*sent = append(*sent, secret)
+
+		w.Header().Set("X-Consul-Index", "7")
+		switch answers[secret] {
+		case full:
+			fmt.Fprint(w, `[1]`)
+		case gone:
+			http.Error(w, "ACL not found", http.StatusForbidden)
+		case hidden:
+			w.Header().Set(api.MissingRulesHeader, "RULES")
+			fmt.Fprint(w, `[]`)
+		default:
+			fmt.Fprint(w, `[]`)
+		}
+	}
+
+	return Agent{
+		Datacenter: "dc1",
+		Client: func(secret string) (*client.Client, error) {
+			return client.New(client.Config{Via: http.HandlerFunc(serve), Token: secret})
+		},
+		Tokens: func() acl.AgentTokens {
+			return acl.AgentTokens{Default: "default", ConfigFileServiceRegistration: "host"}
+		},
+		MissingRules: func(secret string, _ []needs.Need) (string, error) {
+			if answers[secret] == silent {
+				return "RULES", nil
+			}
+			return "", nil
+		},
+	}
+}
+
+func TestRead(t *testing.T) {
+	type answers = map[string]string
+	nodes := config.Watch{Plan: watch.Plan{Type: "nodes"}}
+	remote := config.Watch{Plan: watch.Plan{Type: "nodes", Datacenter: "dc2"}}
+
+	for _, tt := range []struct {
+		name    string
+		def     config.Watch
+		answers answers
+		sent    string
+		want    string // the body, "skipped" or "failed"
+	}{
+		{"the default token comes first", nodes, answers{"default": full, "host": full}, "default", "[1]"},
+		{"a true empty result stands", nodes, answers{"default": empty, "host": full}, "default", "[]"},
+		{"the host's token stands in", nodes, answers{"default": hidden, "host": full}, "default host", "[1]"},
+		{"the host's token may find nothing", nodes, answers{"default": hidden, "host": empty}, "default host", "[]"},
+		{"neither token sees anything", nodes, answers{"default": hidden, "host": hidden}, "default host", "skipped"},
+		{"with older servers", nodes, answers{"default": silent, "host": full}, "default host", "[1]"},
+		{"an unknown token is an error", nodes, answers{"default": gone, "host": full}, "default", "failed"},
+
+		{"a watch keeps its own token", config.Watch{Plan: nodes.Plan, Token: "own"}, answers{"own": hidden, "host": full}, "own", "skipped"},
+		{"events need their own", config.Watch{Plan: watch.Plan{Type: "event"}}, answers{"default": hidden, "host": full}, "default", "skipped"},
+		{"keys need their own", config.Watch{Plan: watch.Plan{Type: "keyprefix", Prefix: "/"}}, answers{"default": hidden, "host": full}, "default", "skipped"},
+
+		{"another datacenter never gets the host's token", remote, answers{"default": hidden, "host": full}, "default", "skipped"},
+		{"local policies do not judge another datacenter", remote, answers{"default": silent}, "default", "[]"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var sent []string
+			body, _, err := fakeAgent(tt.answers, &sent).read(t.Context(), tt.def, 0)
+
+			got := string(body)
+			if errors.Is(err, watch.ErrHidden) {
+				got = "skipped"
+			} else if err != nil {
+				got = "failed"
+			}
+
+			if got != tt.want {
+				t.Errorf("got %s (%v), want %s", got, err, tt.want)
+			}
+			if tokens := strings.Join(sent, " "); tokens != tt.sent {
+				t.Errorf("sent the tokens %q, want %q", tokens, tt.sent)
+			}
+		})
+	}
+}
