@@ -19,6 +19,9 @@ type Seen struct {
 	Index  uint64   // of the response
 	Sum    string   // SHA-256 of the handler's input, in hexadecimal
 	Events []string `json:",omitempty"` // event IDs, newest last; at most maxSeenEvents
+
+	// Readable says that Events is empty only if there were none, and not because of ACLs. Releases up to 0.8.0 omit it.
+	Readable bool `json:",omitempty"`
 }
 
 // maxSeenEvents is twice the number of events that an agent lists, so that no old event looks new.
@@ -45,7 +48,7 @@ func (p *Plan) newEvents(seen Seen, body json.RawMessage, index uint64) (json.Ra
 	if err := json.Unmarshal(body, &rows); err != nil {
 		return nil, seen, fmt.Errorf("watch: the answer is not a list of events: %w", err)
 	}
-	after := Seen{Index: index, Events: slices.Clone(seen.Events)}
+	after := Seen{Index: index, Events: slices.Clone(seen.Events), Readable: true}
 	var fresh []json.RawMessage
 	for _, row := range rows {
 		var event struct{ ID string }

@@ -14,8 +14,8 @@ import (
 // to the caller.
 type Reader func(ctx context.Context, r Request, index uint64) (body []byte, at uint64, err error)
 
-// ErrHidden is what a Reader may return, also wrapped, if ACLs hide everything that is watched. It counts as a failure,
-// so the handler does not run.
+// ErrHidden is what a Reader may return, also wrapped, if ACLs hide everything that is watched. It must return the index
+// too. The watch then skips its handler and keeps waiting, without calling Failed.
 var ErrHidden = errors.New("ACLs hide everything that is watched")
 
 // Watch runs a plan.
@@ -62,6 +62,9 @@ func (w *Watch) Run(ctx context.Context) error {
 			backoff.Reset()
 			err = w.await(ctx, index)
 		}
+		if errors.Is(err, ErrHidden) {
+			err = w.awaitAccess(ctx, index)
+		}
 		switch stopped, isStop := err.(handlerError); {
 		case isStop:
 			return stopped.error
@@ -85,7 +88,7 @@ type handlerError struct{ error }
 func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) {
 	body, index, err := w.Read(ctx, w.Plan.Request(), 0)
 	if errors.Is(err, ErrHidden) {
-		return 0, cmp.Or(w.startAfresh(seen), err)
+		return index, cmp.Or(w.startAfresh(seen), err)
 	}
 	if err != nil {
 		return 0, err
@@ -98,7 +101,7 @@ func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) 
 	if err != nil {
 		return 0, err
 	}
-	if w.File != "" && (data != nil || len(after.Events) != len(seen.Events) || seen.Index == 0) {
+	if w.File != "" && (data != nil || len(after.Events) != len(seen.Events) || after.Readable != seen.Readable || seen.Index == 0) {
 		if err := after.save(w.File); err != nil {
 			return 0, err // the handler has not run; it will once saving works again
 		}
@@ -113,12 +116,23 @@ func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) 
 	return index, nil
 }
 
-// startAfresh turns a watch of events that has never seen one into a new watch, which skips the earlier events.
+// awaitAccess waits while ACLs hide everything. One read is enough, because it also returns if the token's rules change.
+func (w *Watch) awaitAccess(ctx context.Context, index uint64) error {
+	if _, _, err := w.Read(ctx, w.Plan.Request(), index); !errors.Is(err, ErrHidden) {
+		return err
+	}
+
+	_ = wait.Sleep(ctx, idlePause) // Run checks ctx
+	return nil
+}
+
+// startAfresh turns a watch of events that has never been able to read them into a new watch, which skips the earlier
+// events.
 //
 // Up to 0.8.0, a watch whose token could read no events recorded that there were none. Once it got a better token, it
 // would take all the events of the past months for new ones, and run their deployments again.
 func (w *Watch) startAfresh(seen *Seen) error {
-	if w.Plan.Type != "event" || seen.Index == 0 || len(seen.Events) > 0 {
+	if w.Plan.Type != "event" || seen.Index == 0 || seen.Readable || len(seen.Events) > 0 {
 		return nil
 	}
 
@@ -133,6 +147,9 @@ func (w *Watch) startAfresh(seen *Seen) error {
 func (w *Watch) await(ctx context.Context, index uint64) error {
 	for ctx.Err() == nil {
 		_, at, err := w.Read(ctx, w.Plan.Request(), index)
+		if errors.Is(err, ErrHidden) {
+			return nil // the next poll finds out whether that lasts
+		}
 		if err != nil || at != index {
 			return err
 		}

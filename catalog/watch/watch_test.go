@@ -222,21 +222,46 @@ func TestRunWithAnotherToken(t *testing.T) {
 	expect(t, got, `5 ["a"]`)
 }
 
-// A watch that could never see an event does not take the earlier ones for new when it gets a token. One that has seen
-// events keeps its place.
+// A watch that could never see an event does not take the earlier ones for new when it gets a token. Any other watch
+// keeps its place.
 func TestRunAfterEventsWereHidden(t *testing.T) {
-	for before, want := range map[string][]string{
-		`[]`:           nil,
-		`[{"ID":"a"}]`: {`6 [{"ID":"b"}]`},
+	for _, tt := range []struct {
+		name  string
+		saved Seen
+		want  []string
+	}{
+		{"0.8.0 has seen no event", Seen{Index: 5}, nil},
+		{"0.8.0 has seen an event", Seen{Index: 5, Events: []string{"a"}}, []string{`6 [{"ID":"b"}]`}},
+		{"there really was no event", Seen{Index: 5, Readable: true}, []string{`6 [{"ID":"a"},{"ID":"b"}]`}},
 	} {
-		file := filepath.Join(t.TempDir(), "w")
-		for _, s := range []*source{{index: 5, body: before}, {err: ErrHidden}} {
-			if _, err := runWatch(t, s, "event", file, nil, settle); err != nil {
+		t.Run(tt.name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "w")
+			if err := tt.saved.save(file); err != nil {
 				t.Fatal(err)
 			}
-		}
 
-		got, _ := runWatch(t, &source{index: 6, body: `[{"ID":"a"},{"ID":"b"}]`}, "event", file, nil, settle)
-		expect(t, got, want...)
+			s := &source{index: 6, body: `[{"ID":"a"},{"ID":"b"}]`, err: ErrHidden}
+			got, _ := runWatch(t, s, "event", file, nil, func() {
+				settle()
+				s.recover()
+				settle()
+			})
+			expect(t, got, tt.want...)
+		})
+	}
+}
+
+// The first read after an upgrade records that the events can be read, although nothing has changed.
+func TestRunRecordsThatEventsAreReadable(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "w")
+	if err := (Seen{Index: 5}).save(file); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := runWatch(t, &source{index: 5, body: `[]`}, "event", file, nil, settle); err != nil {
+		t.Fatal(err)
+	}
+	if seen, err := load(file); err != nil || !seen.Readable {
+		t.Errorf("saved %+v, %v", seen, err)
 	}
 }

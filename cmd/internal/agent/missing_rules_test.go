@@ -157,11 +157,13 @@ func TestWatchLosesItsRules(t *testing.T) {
 	}))
 	defer handler.Close()
 
-	expect := func(what, want string) {
+	expect := func(what, want string) string {
 		t.Helper()
-		if got := testwait.Receive(t, what, handled); !strings.Contains(got, want) || (want == "[]" && got != want) {
+		got := testwait.Receive(t, what, handled)
+		if !strings.Contains(got, want) || (want == "[]" && got != want) {
 			t.Fatalf("%s: the handler got %s, want %s", what, got, want)
 		}
+		return got
 	}
 
 	a := startAgent(t, t.TempDir(), hostTokenFiles(""))
@@ -181,9 +183,13 @@ func TestWatchLosesItsRules(t *testing.T) {
 	a.setRules(ownNode)
 	register(82)
 	a.logged("watch can see nothing", "lacks=")
-
 	a.setRules(ownNode + readWeb + readNodes)
-	expect("after the rules are back", `"Port":82`)
+
+	// A change of the node wakes the watch, even if it has begun to wait only after the change of the rules.
+	a.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "far", "Address": "192.0.2.2"}`)
+	for got := ""; !strings.Contains(got, "192.0.2.2"); {
+		got = expect("after the rules are back", `"Port":82`)
+	}
 
 	a.mustPut(as(rootToken, "/v1/catalog/deregister"), `{"Node": "far"}`)
 	expect("after the last instance has gone", "[]")

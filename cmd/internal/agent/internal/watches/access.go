@@ -3,6 +3,7 @@ package watches
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -73,20 +74,33 @@ func (e *hiddenError) Error() string {
 
 func (e *hiddenError) Unwrap() error { return watch.ErrHidden }
 
-// read performs one read of a watch. It returns a hiddenError in place of a result that is empty only because of ACLs.
-// A handler would take that result for the truth, and might remove all the backends of a proxy.
-func (a Agent) read(ctx context.Context, def config.Watch, index uint64) ([]byte, uint64, error) {
-	var hidden error
+// reader performs the reads of one watch, on one goroutine.
+type reader struct {
+	agent  Agent
+	def    config.Watch
+	chosen int // the place in secretsOf of the token that was tried last
+}
 
-	for _, secret := range a.secretsOf(def) {
-		body, at, err := a.readAs(ctx, secret, def.Plan, index)
-		if _, isHidden := err.(*hiddenError); !isHidden {
-			return body, at, err
-		}
-		hidden = cmp.Or(hidden, err)
+// read returns a hiddenError in place of a result that is empty only because of ACLs. A handler would take that result
+// for the truth, and might remove all the backends of a proxy.
+//
+// Each read of the data chooses the token anew. A read that waits for a change keeps it, so that a change of that
+// token's rules ends the wait.
+func (r *reader) read(ctx context.Context, index uint64) (body []byte, at uint64, err error) {
+	secrets := r.agent.secretsOf(r.def)
+	if index > 0 {
+		secret := secrets[min(r.chosen, len(secrets)-1)] // a reload may have changed the agent's tokens
+		return r.agent.readAs(ctx, secret, r.def.Plan, index)
 	}
 
-	return nil, 0, hidden
+	for i, secret := range secrets {
+		r.chosen = i
+		body, at, err = r.agent.readAs(ctx, secret, r.def.Plan, 0)
+		if !errors.Is(err, watch.ErrHidden) {
+			break
+		}
+	}
+	return body, at, err
 }
 
 func (a Agent) readAs(ctx context.Context, secret string, p watch.Plan, index uint64) ([]byte, uint64, error) {
@@ -111,7 +125,7 @@ func (a Agent) readAs(ctx context.Context, secret string, p watch.Plan, index ui
 		missing, _ = a.MissingRules(secret, needsOf(p)) // the token is valid, or the read would have failed
 	}
 	if missing != "" {
-		return nil, 0, &hiddenError{missing}
+		return nil, at, &hiddenError{missing}
 	}
 	return body, at, nil
 }
@@ -133,7 +147,7 @@ func (a Agent) predict(def config.Watch) error {
 		if missing == "" {
 			return nil
 		}
-		hidden = cmp.Or(hidden, error(&hiddenError{missing}))
+		hidden = &hiddenError{missing}
 	}
 
 	return hidden

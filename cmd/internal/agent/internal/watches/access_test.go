@@ -3,9 +3,11 @@ package watches
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"muster/catalog/acl"
 	"muster/catalog/acl/needs"
@@ -90,7 +92,8 @@ func TestRead(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var sent []string
-			body, _, err := fakeAgent(tt.answers, &sent).read(t.Context(), tt.def, 0)
+			r := &reader{agent: fakeAgent(tt.answers, &sent), def: tt.def}
+			body, _, err := r.read(t.Context(), 0)
 
 			got := string(body)
 			if errors.Is(err, watch.ErrHidden) {
@@ -105,6 +108,30 @@ func TestRead(t *testing.T) {
 			if tokens := strings.Join(sent, " "); tokens != tt.sent {
 				t.Errorf("sent the tokens %q, want %q", tokens, tt.sent)
 			}
+
+			last := sent[len(sent)-1]
+			sent = nil
+			_, _, _ = r.read(t.Context(), 7) // only its token matters
+			if len(sent) != 1 || sent[0] != last {
+				t.Errorf("waited with the tokens %q, want %q", sent, last)
+			}
 		})
 	}
+}
+
+// Only the answers of another datacenter tell what a token may read there.
+func TestBlindWatchOfAnotherDatacenter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		m := New("", fakeAgent(map[string]string{"default": hidden}, &sent), slog.New(slog.DiscardHandler))
+		defer m.Close()
+
+		m.Set([]config.Watch{{Plan: watch.Plan{Type: "nodes", Datacenter: "dc2"}}})
+		synctest.Wait()
+
+		const want = "the handler of the watch of nodes in dc2 does not run: it can read nothing, because its token lacks these rules: RULES"
+		if got := strings.Join(m.Blind(), "\n"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }

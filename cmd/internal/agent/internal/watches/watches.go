@@ -36,7 +36,7 @@ type Manager struct {
 
 type runningWatch struct {
 	def    config.Watch
-	hidden atomic.Pointer[hiddenError] // of the last read; nil if it had none
+	hidden atomic.Pointer[hiddenError] // of the last read of the data; nil if it had none
 	cancel context.CancelFunc
 	done   chan struct{}
 }
@@ -123,8 +123,12 @@ func (m *Manager) start(name string, def config.Watch) *runningWatch {
 	log := m.log.With("watch", def.Plan.Type, "of", subjectOf(def.Plan))
 	h := newHandler(def, log)
 
+	source := &reader{agent: m.agent, def: def}
 	read := func(ctx context.Context, _ watch.Request, index uint64) ([]byte, uint64, error) {
-		body, at, err := m.agent.read(ctx, def, index)
+		body, at, err := source.read(ctx, index)
+		if index > 0 { // the next read of the data may find a better token
+			return body, at, err
+		}
 
 		hidden, _ := errors.AsType[*hiddenError](err)
 		if before := r.hidden.Swap(hidden); before == nil && hidden != nil {
@@ -136,7 +140,7 @@ func (m *Manager) start(name string, def config.Watch) *runningWatch {
 	run := watch.Watch{
 		Plan: def.Plan, Read: read, Handle: h.handle, Debounce: debounce,
 		Failed: func(err error, times int) error {
-			if times == 1 && !errors.Is(err, watch.ErrHidden) { // log only the first of a series of failures
+			if times == 1 { // log only the first of a series of failures
 				log.Warn("watch failed, trying again", "error", err)
 			}
 			return nil
