@@ -57,14 +57,18 @@ func (w *Watch) Run(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		index, err := w.poll(ctx, &seen)
-		if err == nil {
+		hidden := errors.Is(err, ErrHidden)
+		if err == nil || hidden {
 			failures = 0
 			backoff.Reset()
+		}
+
+		if hidden {
+			err = w.awaitAccess(ctx, index)
+		} else if err == nil {
 			err = w.await(ctx, index)
 		}
-		if errors.Is(err, ErrHidden) {
-			err = w.awaitAccess(ctx, index)
-		}
+
 		switch stopped, isStop := err.(handlerError); {
 		case isStop:
 			return stopped.error
