@@ -41,7 +41,7 @@ func TestMissing(t *testing.T) {
 		{name: "a shorter prefix", policy: `key_prefix "a" { policy = "read" }`, wanted: ForKeysBelow("app/")},
 		{name: "one key below the prefix", policy: `key "app/color" { policy = "read" }`, wanted: ForKeysBelow("app/")},
 		{name: "another prefix", policy: `key_prefix "db/" { policy = "write" }`, wanted: ForKeysBelow("app/"), want: appKeys},
-		{name: "only the key with the prefix's own name is denied", policy: appKeys + `key "app/" { policy = "deny" }`, wanted: ForKeysBelow("app/")},
+		{name: "only the key with the prefix's own name is denied", allow: true, policy: `key "app/" { policy = "deny" }`, wanted: ForKeysBelow("app/")},
 		{name: "the prefix is denied", allow: true, policy: `key_prefix "app" { policy = "deny" }`, wanted: ForKeysBelow("app/"), want: appKeys},
 		{name: "extra slashes fall back", policy: appKeys, wanted: ForKey("/app//color")},
 		{name: "the advice has no extra slashes", wanted: ForKeysBelow("/app/"), want: appKeys},

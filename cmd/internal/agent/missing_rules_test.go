@@ -85,7 +85,7 @@ func TestReloadNamesMissingRules(t *testing.T) {
 // An agent that has never reached a server knows no token, which does not mean that its tokens lack anything.
 func TestNoMissingRulesWithoutServers(t *testing.T) {
 	inVirtualTime(t, func(t *virtualT) {
-		files := hostTokenFiles(`, "default": "` + webToken + `"`)
+		files := hostTokenFiles(`, "dns": "` + webToken + `"`)
 		files["exec.json"] = `{"disable_remote_exec": false}`
 		files["watch.json"] = watchFile(`"type": "event"`, "http://handler.invalid/")
 		a := setup{name: "c1", client: true, dataDir: t.TempDir(), files: files}.start(t)
