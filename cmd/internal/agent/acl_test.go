@@ -327,7 +327,8 @@ func TestOwnTokens(t *testing.T) {
 			want = "set"
 		}
 		a.write("acl.json", strings.Replace(files["acl.json"], "stated", "again", 1))
-		if line, err := a.Reload(); err != nil || line != "tokens of the agent" {
+		line, err := a.Reload()
+		if changed, _, _ := strings.Cut(line, "\n"); err != nil || changed != "tokens of the agent" { // a warning may follow
 			t.Errorf("reload: %q, %v", line, err)
 		}
 		if got := a.enforcer.Config().Tokens.DNS; got != want {
