@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/enrolment"
 )
 
 // describeDatacenters formats a list of datacenters.
@@ -94,6 +95,57 @@ func knownOf(d *catalog.Datacenters) []catalog.Datacenter {
 }
 
 // Followers of older releases could not read the row.
+func TestRestoreKeepsTheDatacentersWithTheLinks(t *testing.T) {
+	// cluster returns a state that lists some datacenters, unless there are none.
+	cluster := func(names ...string) *State {
+		s := New()
+		apply(t, s, &command.SetLevel{Level: catalog.Level})
+		if len(names) > 0 {
+			list := &command.SetDatacenters{}
+			for _, name := range names {
+				list.Known = append(list.Known, catalog.Datacenter{Name: name, Servers: []string{"s1." + name}})
+			}
+			apply(t, s, list)
+		}
+		return s
+	}
+
+	old := cluster("us", "ap")
+	apply(t, old, &command.SetFailover{Datacenter: "us", Stopped: true, Reason: "new disks"})
+	saved := persistedBytes(t, old)
+
+	for _, tc := range []struct {
+		name     string
+		present  *State
+		enrolled bool
+		want     string
+	}{
+		{"a new cluster waits for no datacenter, and gets the marks", cluster(), true, "-us new disks"},
+		{"a linked cluster keeps its own list", cluster("us", "eu"), true, "us, eu, -us new disks"},
+		{"without enrolment there are no links, so the list is the snapshot's", cluster("eu"), false, "us, ap, -us new disks"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if tc.enrolled {
+				apply(t, tc.present, &command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1}})
+			}
+
+			var merged bytes.Buffer
+			if err := tc.present.Snapshot().CarryEnrolment(&merged, bytes.NewReader(saved), old.Applied()); err != nil {
+				t.Fatal(err)
+			}
+			restored := New()
+			if err := restored.Restore(&merged); err != nil {
+				t.Fatal(err)
+			}
+
+			list, _ := restored.Snapshot().Datacenters()
+			if got := describeDatacenters(list); got != tc.want {
+				t.Errorf("the datacenters are %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
+
 func TestDatacentersAreNotInTheFeed(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "elsewhere"}}})

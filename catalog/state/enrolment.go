@@ -305,6 +305,8 @@ func (s *Snapshot) Hosts() []*enrolment.Host {
 // state without ACLs gets all those of s, because otherwise anyone could bootstrap them and read the CA's key.
 //
 // A datacenter that copies tokens, or has done so, also keeps its primary, and its copies stay copies.
+//
+// Only the leader calls this, and raft gives the result to every server. So these rules can change without a new level.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
 	c := carrier{now: s, skipToken: map[string]bool{}, skipPolicy: map[string]bool{}}
 	for h := range tablesOf(s).hosts.all() {
@@ -356,6 +358,11 @@ func (c *carrier) copy(k recordKind, body []byte) {
 		if tablesOf(c.now).trust != nil {
 			return
 		}
+	case recordDatacenters:
+		if present := tablesOf(c.now); present.trust != nil {
+			c.copyDatacenters(body, present.datacenters)
+			return
+		}
 	case recordBootstrap:
 		c.hasACL = true
 	case recordHost:
@@ -389,6 +396,23 @@ func (c *carrier) copy(k recordKind, body []byte) {
 	if !c.writeAsCopy(k, body) {
 		c.out.raw(k, body)
 	}
+}
+
+// copyDatacenters writes the present list of datacenters, with the persisted marks of `datacenter maint`.
+//
+// The list belongs with the links, which a restore keeps too. A new cluster that took over the list of an old one would
+// wait for datacenters that it is not linked to. It could then not change its gossip key, which it needs to link them.
+func (c *carrier) copyDatacenters(body []byte, present *catalog.Datacenters) {
+	var list catalog.Datacenters
+	if json.Unmarshal(body, &list) != nil { // readPersisted reports it
+		return
+	}
+
+	list.Known = nil
+	if present != nil {
+		list.Known = present.Known
+	}
+	c.out.record(recordDatacenters, &list)
 }
 
 // addTokens writes the tokens and policies of hosts that the persisted state lacks. Such a token loses its other links,
