@@ -45,9 +45,18 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	}
 	from := newCluster(cfg)
 	from.cluster.Datacenter, from.cluster.Domain, from.cluster.GossipKeys = cluster.Datacenter, cluster.Domain, cluster.GossipKeys
-	from.invitation, from.result = t.ID(), from.result+" It joins the other datacenters when its agent runs, and copies the tokens, policies and roles of "+cluster.Primary+"."
+	from.invitation = t.ID()
+
+	primary := cluster.Primary
+	if catalog.EqualFold(primary, cluster.Datacenter) { // the primary is being rebuilt, and has nobody to copy from
+		primary = ""
+		from.result += " It joins the other datacenters when its agent runs, and is their primary again."
+	} else {
+		from.result += " It joins the other datacenters when its agent runs, and copies the tokens, policies and roles of " + primary + "."
+	}
+
 	from.found = func(i enroll.Issuer, node string, key crypto.Signer, addr string) (enroll.Founding, error) {
-		return i.FoundOn(trust, cluster.Primary, node, key, addr)
+		return i.FoundOn(trust, primary, node, key, addr)
 	}
 	err = s.foundFrom(c, h, from)
 	if _, done := h.done(); done { // also if the agent has not started
