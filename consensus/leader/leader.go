@@ -66,6 +66,8 @@ type Config struct {
 type Cluster interface {
 	// AdmittedMembers returns the gossip members, and a channel that is closed when they change. A revoked host has left.
 	AdmittedMembers() ([]gossip.Member, <-chan struct{})
+	// HasFailed reports whether gossip itself counts a member as failed, even if its host is revoked.
+	HasFailed(name string) bool
 	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
 	Expel(name string) error
 }
@@ -260,6 +262,7 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 		members: members, servers: d.cfg.Raft.Servers(), catalog: snap, autopilot: autopilot, initial: d.cfg.Autopilot,
 		healthy: map[string]time.Time{}, missing: d.missing, leaving: d.leavingServers(members, now),
 		gossipConverged: now.Sub(d.cfg.Started) >= missingIsFailed,
+		failedInGossip:  d.failedInGossip(members),
 	}
 	rand.Read(s.lineage[:]) // never fails
 	missing := map[string]bool{}
@@ -290,6 +293,16 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 	}
 	trackSince(d.missing, missing, now)
 	return s
+}
+
+// failedInGossip returns the members that are shown as left, although gossip counts them as failed.
+func (d *Leader) failedInGossip(members []gossip.Member) (names []string) {
+	for _, m := range members {
+		if m.Status == gossip.Left && d.cfg.Cluster.HasFailed(m.Name) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // trackSince updates since, so that it holds the first time at which each current key was seen.
@@ -324,7 +337,7 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 	}
 	for _, name := range todo.expel {
 		if err := d.cfg.Cluster.Expel(name); err != nil {
-			return fmt.Errorf("expel %s: %w", name, err)
+			errs = append(errs, fmt.Errorf("expel %s: %w", name, err)) // the changes of raft must not wait for gossip
 		}
 	}
 	for _, name := range todo.evict {

@@ -82,7 +82,10 @@ type fixedMembers []gossip.Member
 func (m fixedMembers) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
 	return slices.Clone(m), nil
 }
-func (fixedMembers) Expel(string) error { return errors.New("the members are fixed") }
+func (fixedMembers) HasFailed(string) bool { return false }
+func (fixedMembers) Expel(string) error    { return errFixedMembers }
+
+var errFixedMembers = errors.New("the members are fixed")
 
 // noCoordinates is a pool that is only asked for coordinates.
 type noCoordinates struct{ Gossip }

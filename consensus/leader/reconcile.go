@@ -44,6 +44,8 @@ type clusterState struct {
 	// leaving holds the servers that are about to leave, by folded node ID. They are not registered again, and stay in
 	// raft as non-voters.
 	leaving map[string]bool
+	// failedInGossip names the members that are shown as left, although gossip counts them as failed.
+	failedInGossip []string
 
 	byID map[string]*gossip.Member // see holders
 }
@@ -116,9 +118,22 @@ func (s *clusterState) decide() plan {
 			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
 		}
 	}
+	s.planRevoked(&d)
 	s.planUnknownNodes(&d, members)
 	s.planRaft(&d)
 	return d
+}
+
+// planRevoked expels the revoked hosts that have failed. They will not come back, so nobody needs to be warned of them.
+//
+// A revoked host that gossip counts as alive is expelled in a later pass, once it has failed. Until then it must stay
+// visible as a member that has the gossip key. A name that has enrolled again belongs to a host that is expected back.
+func (s *clusterState) planRevoked(d *plan) {
+	for _, name := range s.failedInGossip {
+		if _, revoked := s.catalog.HostNamed(name); revoked {
+			d.expel = append(d.expel, name)
+		}
+	}
 }
 
 // awaitsInitialAutopilot reports whether the autopilot settings in the leader's files are yet to be stored.

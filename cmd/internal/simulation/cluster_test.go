@@ -245,7 +245,7 @@ var actions = map[string]map[string]action{
 		"rotate-key":        (*cluster).rotateKey,       // of gossip, At
 		"replace-ca":        (*cluster).replaceCA,       // At
 		"lapse":             (*cluster).lapse,           // the client At stays away until it is revoked, and returns
-		"revoke-host":       (*cluster).revokeHost,      // the client At, which then enrolls again
+		"revoke-host":       (*cluster).revokeHost,      // the client At, which then enrolls again; with Off it has just lost power
 		"refound":           (*cluster).refound,         // all servers are lost, and one starts from a snapshot
 	},
 }

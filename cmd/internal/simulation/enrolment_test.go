@@ -155,6 +155,10 @@ func (c *cluster) revokeHost(s plan.Step) bool {
 	if h == nil || h.Server || !c.Enrolled || !c.audited {
 		return false
 	}
+	if s.Off {
+		return c.revokeDeadHost(s, h)
+	}
+
 	const promise = "a revoked host is out"
 	c.stopWorkload()
 	server := pick(c, c.named("servers")...)
@@ -182,6 +186,28 @@ func (c *cluster) revokeHost(s plan.Step) bool {
 	c.loseData(h)
 	c.enroll(h)
 	c.repeatEnroll(h, server)
+	return c.heal(s)
+}
+
+// revokeDeadHost revokes a client so soon after its death that gossip still counts it as alive.
+func (c *cluster) revokeDeadHost(s plan.Step, h *host) bool {
+	c.stopWorkload()
+	c.loseData(h)
+	server := pick(c, c.named("servers")...)
+	server.demand("DELETE", "/v1/operator/enrolment/host/"+h.Node, "")
+	c.world.Removed(h.Label)
+
+	c.await("a revoked host does not stay failed", time.Minute, func() error {
+		members, err := decode[[]api.AgentMember](server.call("GET", "/v1/agent/members", ""))
+		for _, m := range members {
+			if status := api.MemberStatus(m.Status); m.Name == h.Node && status != api.MemberLeft {
+				return fmt.Errorf("%s lists %s as %v", server.Label, h.Label, status)
+			}
+		}
+		return err
+	})
+
+	c.enroll(h)
 	return c.heal(s)
 }
 

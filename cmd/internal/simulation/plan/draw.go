@@ -157,7 +157,9 @@ var operations = []choice{
 	{3, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "rename"}) }},
 	{2, func(s Setup) bool { return s.GossipKey }, func(d *drawer) { d.add(Step{Do: "rotate-key", At: d.server()}) }},
 	{3, enrolled, func(d *drawer) { d.add(Step{Do: "replace-ca", At: d.server()}) }},
-	{5, enrolled, func(d *drawer) { d.add(Step{Do: "revoke-host", At: one(d, d.hosts[d.Servers:][:d.Clients]...)}) }},
+	{5, enrolled, func(d *drawer) {
+		d.add(Step{Do: "revoke-host", At: one(d, d.hosts[d.Servers:][:d.Clients]...), Off: len(d.Steps)%2 == 0})
+	}},
 	{2, enrolled, func(d *drawer) { d.add(Step{Do: "lapse", At: one(d, d.hosts[d.Servers:][:d.Clients]...)}) }},
 	{3, enrolled, func(d *drawer) { d.add(Step{Do: "refound"}) }},
 }

@@ -35,6 +35,12 @@ func (n *Node) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
 	return members, changed
 }
 
+// HasFailed reports whether gossip counts a LAN member as failed.
+func (n *Node) HasFailed(name string) bool {
+	m, known := n.LAN.Member(name)
+	return known && m.Status == gossip.Failed
+}
+
 // KnownServers returns the local servers in any status, and a channel that is closed when they may have changed.
 func (n *Node) KnownServers() ([]gossip.Member, <-chan struct{}) {
 	changed := n.LAN.Changed() // before the read, so that no change is missed
@@ -195,12 +201,13 @@ func (n *Node) Alone() bool {
 	return true
 }
 
-// Expel marks a failed local server as left, in both gossip pools. One that runs as a client leaves only the WAN pool.
+// Expel marks a failed local member as left, in both gossip pools. A server that runs as a client leaves only the WAN pool.
 func (n *Node) Expel(name string) error {
-	isClient := slices.ContainsFunc(n.LAN.Members(), func(m gossip.Member) bool { return m.Name == name && isAlive(m) && !m.Server })
+	m, known := n.LAN.Member(name)
+	runsAsClient := known && isAlive(m) && !m.Server
 
 	var err error
-	if !isClient {
+	if !runsAsClient {
 		err = n.LAN.ForceLeave(name, false)
 	}
 	if n.WAN == nil {
