@@ -121,6 +121,15 @@ type Keyring struct {
 	Keys        map[string]int    // number of members that hold each key
 	PrimaryKeys map[string]int    // number of members that encrypt with each key
 	NumNodes    int
+	// Exceptions is set for the pool of each datacenter, unless a server of 0.8.0 or earlier has answered or passed the
+	// answer on.
+	Exceptions *KeyringExceptions `json:",omitempty"`
+}
+
+// KeyringExceptions names the nodes of a datacenter for which a change of keys would have the wrong result.
+type KeyringExceptions struct {
+	Revoked []string `json:",omitempty"` // revoked hosts that still gossip, and would learn a new key
+	Failed  []string `json:",omitempty"` // other members that gossip counts as failed, and that would miss it
 }
 
 // KeysHeader sets the scope of a keyring request from a server of another datacenter. With KeysOfDatacenter, the

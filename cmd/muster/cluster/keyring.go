@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -22,11 +23,13 @@ func (s *commandSet) keyringCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "keyring",
 		Usage: "list and change the keys that encrypt gossip",
-		Description: "To rotate a key: -install NEW, then -use NEW, then -remove OLD. Wait for each step to succeed.\n" +
+		Description: "-rotate replaces the key in all datacenters. If it fails or is interrupted, run it again.\n" +
+			"To choose the new key yourself: -install NEW, then -use NEW, then -remove OLD. Wait for each step to succeed.\n" +
 			"KEY \"-\" is read from standard input, so that other users cannot see it in the process list.",
 		Flags: console.AgentFlags(
 			console.SwitchFlag("list", "list the keys of all members"),
 			console.SwitchFlag("list-primary", "list the keys that members encrypt with"),
+			console.SwitchFlag("rotate", "make all members use a new key, and remove the old keys"),
 			&cli.StringFlag{Name: "install", Usage: "install `KEY` on all members"},
 			&cli.StringFlag{Name: "use", Usage: "make all members encrypt with `KEY`; install it first"},
 			&cli.StringFlag{Name: "remove", Usage: "remove `KEY` from all members; it must not be in use"},
@@ -41,36 +44,37 @@ func (s *commandSet) keyringCommand() *cli.Command {
 // keyChange is the operation behind one flag of the keyring command.
 type keyChange struct {
 	flag, message string
-	change        func(*client.Client, *cli.Context, string, client.KeyringOptions) error
+	change        func(*client.Client, context.Context, string, client.KeyringOptions) error
 }
 
-var keyChanges = [...]keyChange{
-	{"install", "Installing new gossip encryption key...", func(a *client.Client, c *cli.Context, key string, k client.KeyringOptions) error {
-		return a.InstallKey(c.Context, key, k)
-	}},
-	{"use", "Changing primary gossip encryption key...", func(a *client.Client, c *cli.Context, key string, k client.KeyringOptions) error {
-		return a.UseKey(c.Context, key, k)
-	}},
-	{"remove", "Removing gossip encryption key...", func(a *client.Client, c *cli.Context, key string, k client.KeyringOptions) error {
-		return a.RemoveKey(c.Context, key, k)
-	}},
-}
+var (
+	installKey = keyChange{"install", "Installing new gossip encryption key...", (*client.Client).InstallKey}
+	useKey     = keyChange{"use", "Changing primary gossip encryption key...", (*client.Client).UseKey}
+	removeKey  = keyChange{"remove", "Removing gossip encryption key...", (*client.Client).RemoveKey}
+)
 
 func (s *commandSet) keyring(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
 	var changes []keyChange
-	for _, change := range keyChanges {
+	for _, change := range []keyChange{installKey, useKey, removeKey} {
 		if c.IsSet(change.flag) {
 			changes = append(changes, change)
 		}
 	}
+	operations := len(changes)
+	for _, flag := range []string{"list", "list-primary", "rotate"} {
+		if c.Bool(flag) {
+			operations++
+		}
+	}
+
 	k := client.KeyringOptions{RelayFactor: c.Int("relay-factor"), LocalOnly: c.Bool("local-only")}
 	list := c.Bool("list") || c.Bool("list-primary")
 	switch {
-	case len(changes) > 1 || list == (len(changes) == 1) || c.Bool("list") && c.Bool("list-primary"):
-		return console.Usagef(c, "use one of -list, -list-primary, -install, -use, -remove")
+	case operations != 1:
+		return console.Usagef(c, "use one of -list, -list-primary, -install, -use, -remove, -rotate")
 	case k.RelayFactor < 0 || k.RelayFactor > 5:
 		return console.Usagef(c, "-relay-factor %d is outside 0 to 5", k.RelayFactor)
 	case k.LocalOnly && !list:
@@ -80,10 +84,15 @@ func (s *commandSet) keyring(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if list {
+
+	switch {
+	case list:
 		return s.listKeys(c, agent, k)
+	case c.Bool("rotate"):
+		return s.rotateKey(c.Context, agent, k)
+	default:
+		return s.changeKeys(c, agent, changes[0], k)
 	}
-	return s.changeKeys(c, agent, changes[0], k)
 }
 
 func (s *commandSet) changeKeys(c *cli.Context, agent *client.Client, change keyChange, k client.KeyringOptions) error {
@@ -98,8 +107,12 @@ func (s *commandSet) changeKeys(c *cli.Context, agent *client.Client, change key
 	if key == "" {
 		return console.Usagef(c, "-%s: KEY is empty (`%s keygen` makes one)", change.flag, s.Name)
 	}
+	return s.applyKeyChange(c.Context, agent, change, key, k)
+}
+
+func (s *commandSet) applyKeyChange(ctx context.Context, agent *client.Client, change keyChange, key string, k client.KeyringOptions) error {
 	fmt.Fprintf(s.Stdout, "==> %s\n", change.message)
-	return change.change(agent, c, key, k)
+	return change.change(agent, ctx, key, k)
 }
 
 func (s *commandSet) listKeys(c *cli.Context, agent *client.Client, k client.KeyringOptions) error {
@@ -155,6 +168,12 @@ func (s *commandSet) reportFailedMembers(rings []api.Keyring) error {
 // keyBytes is the length of an AES-256 key.
 const keyBytes = 32
 
+func newGossipKey() string {
+	key := make([]byte, keyBytes)
+	_, _ = rand.Read(key) // never fails (crypto/rand)
+	return base64.StdEncoding.EncodeToString(key)
+}
+
 func (s *commandSet) keygenCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "keygen",
@@ -164,9 +183,7 @@ func (s *commandSet) keygenCommand() *cli.Command {
 			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
-			key := make([]byte, keyBytes)
-			_, _ = rand.Read(key) // never fails (crypto/rand)
-			text := base64.StdEncoding.EncodeToString(key)
+			text := newGossipKey()
 			return s.Show(c, text, func(w io.Writer) { fmt.Fprintln(w, text) })
 		},
 	}

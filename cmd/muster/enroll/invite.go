@@ -196,10 +196,8 @@ func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node strin
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "%s is revoked: its certificate and its token no longer work.\n", h.Node)
-	fmt.Fprintf(s.Stderr, `It still has the gossip key, with which it can take instances out of DNS. Stop its agent, run "%[1]s force-leave %[2]s", and replace the key:
-  NEW=$(%[1]s keygen); %[1]s keyring -install "$NEW"; %[1]s keyring -use "$NEW"
-  %[1]s keyring -list; %[1]s keyring -remove OLD
-`, s.Name, h.Node)
+	fmt.Fprintf(s.Stderr, "It still has the gossip key, with which it can take instances out of DNS. "+
+		"Stop its agent or block the host, and replace the key:\n  %s keyring -rotate\n", s.Name)
 	if h.Role == string(enrolment.Server) {
 		fmt.Fprintf(s.Stderr, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
 	}
@@ -231,7 +229,7 @@ func (s *commandSet) revokeDatacenter(c *cli.Context, agent *client.Client) erro
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "The datacenter %s is revoked here. Run this command in each other datacenter too.\n", name)
-	fmt.Fprintf(s.Stderr, `It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and replace the key.
+	fmt.Fprintf(s.Stderr, `It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and then "%[1]s keyring -rotate".
 If it shared this datacenter's CA, first run "%[1]s tls ca replace".
 `, s.Name, name)
 	return nil

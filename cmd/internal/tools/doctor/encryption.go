@@ -120,6 +120,9 @@ func evaluateRings(rings []api.Keyring) []Finding {
 		"datacenters encrypt with different keys: %s", strings.Join(groups, " against "))
 }
 
+// orRotate ends the remedies for a key change that was left unfinished.
+const orRotate = ". If `muster keyring -rotate` was interrupted, just run it again"
+
 // evaluateRing checks that the members of a pool hold the same keys. Its findings never contain a key.
 func evaluateRing(r api.Keyring, own string) []Finding {
 	pool, port := ringName(r, own), 8301
@@ -155,12 +158,12 @@ func evaluateRing(r api.Keyring, own string) []Finding {
 	case len(without) > 0:
 		return nil // evaluateEncryption reports them
 	case len(r.PrimaryKeys) > 1:
-		return fail("finish the key change: `muster keyring -use` the new one, then -remove the old one",
+		return fail("finish the key change: `muster keyring -use` the new one, then -remove the old one"+orRotate,
 			"%s: members encrypt with %d different keys", pool, len(r.PrimaryKeys))
 	case len(missing) > 0:
-		return warn("`muster keyring -install` it again, or -remove it", "%s: not every key is on every member: %s", pool, shortList(missing))
+		return warn("`muster keyring -install` it again, or -remove it"+orRotate, "%s: not every key is on every member: %s", pool, shortList(missing))
 	case len(r.Keys) > 1:
-		return warn("finish the key change: `muster keyring -remove` those that are not used", "%s: %d keys are installed", pool, len(r.Keys))
+		return warn("finish the key change: `muster keyring -remove` those that are not used"+orRotate, "%s: %d keys are installed", pool, len(r.Keys))
 	}
 	return ok("%s: %s, the same key on all", pool, terminal.Count(r.NumNodes, "member"))
 }
@@ -174,8 +177,10 @@ var mismatchRemedies = map[gossip.Mismatch]string{
 	gossip.PlainSent:  relaxVerifyRemedy,
 	gossip.PlainRefused: "set encrypt_verify_outgoing to true, and restart. Until all agents send encrypted gossip, the others need " +
 		"encrypt_verify_incoming: false",
-	gossip.OtherKey: "on the agent with the old key, set encrypt to the key that `muster keyring -list` shows on a server, " +
-		"remove gossip/keyring.json and gossip-wan/keyring.json from the data directory, and restart. On an enrolled host, encrypt is in enrolment.json. " +
+	gossip.OtherKey: "enroll the host with the old key again: run `muster invite create -node NAME` on a server, " +
+		"with -role server if the host is a server, and `muster enroll` on the host. " +
+		"Without enrolment, set encrypt there to the key that `muster keyring -list` shows on a server, " +
+		"remove gossip/keyring.json and gossip-wan/keyring.json from the data directory, and restart. " +
 		"But copy no key if `muster init` has run on a rebuilt server, which is then another cluster: " + seeSecondCluster,
 	ofOtherCluster: "copy no key, and keep this host's data: " + seeSecondCluster,
 }

@@ -50,10 +50,58 @@ func (o *Operator) ring(ctx context.Context, pool *gossip.Pool) (api.Keyring, er
 	if r.Members == 0 && err != nil {
 		return api.Keyring{}, err
 	}
-	return api.Keyring{
+
+	ring := api.Keyring{
 		WAN: pool == o.Node.WAN, Datacenter: o.Node.Config().Datacenter,
 		Messages: r.Errors, Keys: r.Keys, PrimaryKeys: r.Primary, NumNodes: r.Members,
-	}, nil
+	}
+	if !ring.WAN {
+		ring.Exceptions = o.keyExceptions()
+	}
+	return ring, nil
+}
+
+// keyExceptions returns the exceptions of this datacenter. They travel with its keys, because only its own servers know
+// its hosts, and the caller's token may not be valid here.
+func (o *Operator) keyExceptions() *api.KeyringExceptions {
+	snap := o.Node.State.Snapshot()
+	isRevoked := func(node string) bool {
+		_, revoked := snap.HostNamed(node)
+		return revoked
+	}
+
+	var wan []gossip.Member
+	if o.Node.WAN != nil {
+		wan = o.Node.WAN.Members()
+	}
+	return exceptionsAmong(o.Node.LAN.Members(), wan, o.Node.Config().Datacenter, isRevoked)
+}
+
+// exceptionsAmong finds the exceptions among the members of a datacenter. The WAN pool counts too: a stolen server that
+// only its own datacenter has blocked would still get the new key from the servers of another.
+func exceptionsAmong(lan, wan []gossip.Member, datacenter string, isRevoked func(node string) bool) *api.KeyringExceptions {
+	var out api.KeyringExceptions
+	for _, m := range lan {
+		switch revoked := isRevoked(m.Name); {
+		case revoked && getsKeys(m):
+			out.Revoked = append(out.Revoked, m.Name)
+		case !revoked && !getsKeys(m) && m.Status != gossip.Left:
+			out.Failed = append(out.Failed, m.Name)
+		}
+	}
+
+	for _, m := range wan {
+		node := strings.TrimSuffix(m.Name, "."+m.Datacenter)
+		if catalog.EqualFold(m.Datacenter, datacenter) && getsKeys(m) && isRevoked(node) && !slices.Contains(out.Revoked, node) {
+			out.Revoked = append(out.Revoked, node)
+		}
+	}
+	return &out
+}
+
+// getsKeys reports whether a change of keys is sent to a member.
+func getsKeys(m gossip.Member) bool {
+	return !m.Remembered && (m.Status == gossip.Alive || m.Status == gossip.Leaving)
 }
 
 func (o *Operator) pools(localOnly bool) []*gossip.Pool {
