@@ -274,7 +274,8 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskfull"
 
       - alert: MusterDataDiffers
-        expr: muster_server_data_differs == 1
+        # A server that was recovered without the others compares its data with none of them. Only the second metric shows that.
+        expr: muster_server_data_differs == 1 or muster_raft_separated_servers > 0
         labels: {severity: critical}
         annotations:
           summary: >-
@@ -331,7 +332,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} agents have failed"
-          description: "muster members lists them. Remove one that is gone for good: muster force-leave NODE"
+          description: "muster members lists them. Remove one that is gone for good: muster host revoke NODE, or without enrolment, muster force-leave NODE"
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musteragentfailed"
 
       - alert: MusterHostsOutOfReach

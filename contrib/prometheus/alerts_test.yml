@@ -495,6 +495,22 @@ tests:
         exp_samples:
           - {labels: '{door="https", instance="a"}', value: 1}
 
+  - name: a server was recovered alone while the others ran
+    interval: 1m
+    input_series:
+      - {series: 'muster_server_data_differs{job="muster", instance="a"}', values: '0x10'}
+      - {series: 'muster_raft_separated_servers{job="muster", instance="a"}', values: '0x4 2x5'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MusterDataDiffers}
+      - eval_time: 6m
+        alertname: MusterDataDiffers
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster, instance: a}
+            exp_annotations:
+              summary: "The data of the server a differs from that of other servers"
+              description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
+
   - name: a server's data differs, and two of three clients had followed it
     interval: 1m
     input_series:
