@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Follows "The servers were stolen" in the manual, with its commands. The primary datacenter dc1 is rebuilt beside a healthy dc2, and
-# then a cluster on its own. Afterwards the stolen tokens, certificates, gossip key and DNSSEC key must all be refused.
+# Follows "The servers were stolen" in the manual, with its commands. The primary datacenter dc1 is rebuilt beside a healthy dc2. In
+# another cluster, both are rebuilt. Afterwards the stolen tokens, certificates, gossip key and DNSSEC key must all be refused.
 # Usage: contrib/test/theft/run.sh [MUSTER-BINARY]
 . "$(dirname "$0")/../lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2 unbound:unbound python3:python3
@@ -14,7 +14,7 @@ here=$repo/contrib/test/theft
 net=$(random_net)
 # server4 and db1 are in dc2. server5 replaces the stolen server2.
 ip=([server1]=$net.1 [server2]=$net.2 [server3]=$net.3 [server4]=$net.4 [server5]=$net.5 [web1]=$net.11 [db1]=$net.12 [db2]=$net.13)
-ip+=([solo]=$net.6 [visitor]=$net.21)
+ip+=([primary]=$net.6 [secondary]=$net.7 [visitor]=$net.21)
 signer=$net.22 relay=$net.23 forged=192.0.2.66
 settings='"leave_on_terminate": false, "autopilot": {"server_stabilization_time": "1s"}'
 dig_seconds=5
@@ -48,7 +48,6 @@ admin server1 dnssec enable >/dev/null
 admin server1 dnssec export >"$tmp/stolen-keys.json"
 admin server4 dnssec import "$tmp/stolen-keys.json" >/dev/null
 for host in web1 db1; do
-  is 1 json '.Keys | length' as_host $host dnssec status
   start_resolver $host
   is "NOERROR secure ${ip[web1]}" validated "${ip[$host]}" web.service.dc1
 done
@@ -73,12 +72,6 @@ replace_tokens() {
   follow "$1" 'acl token delete'
 }
 clone_of() { awk -v want="$1" '/^SecretID/ { secret = $2 } sub(/^Description: */, "") && $0 == want { print secret }' "$tmp/clones"; }
-
-# apply_anchors HOST also sends the signal with which the command makes the unbound of a running system drop its cache.
-apply_anchors() {
-  await 30 "the new anchor on $1" follow "$1" 'resolver apply'
-  kill -HUP "${resolver_pid[$1]}"
-}
 
 # invite_to_move HOST [FLAGS]
 invite_to_move() {
@@ -186,22 +179,42 @@ crash "${pid[visitor]}"
 await 60 'the rotation' admin server1 keyring -rotate
 is refused joins "$key" server4
 
-step 'the only datacenter of another cluster is stolen'
+step 'in another cluster, the thief has had access to both datacenters'
 stop_all
-init solo
-boot solo
-back_up solo
-open_section fix/recovery.md 'Start a new cluster'
-follow solo 'systemctl stop'
-follow solo 'muster init' >/dev/null
-boot solo
-follow solo 'snapshot restore'
-open_section fix/recovery.md 'Replace the stolen secrets'
-replace_tokens solo
+init primary
+boot primary
+enroll secondary "$(invite primary -datacenter dc2)" >/dev/null 2>&1
+boot secondary
+is 200 knows secondary "$management"
+back_up secondary
+tokens_of_secondary=("${stolen_tokens[@]}")
+back_up primary
+stolen_tokens+=("${tokens_of_secondary[@]}")
 
-is 200 knows solo "$(token_of solo management)"
-for token in "${stolen_tokens[@]}"; do is 403 knows solo "$token"; done
-is refused presents "$tmp/stolen/solo" solo
-is refused joins "$stolen_key" solo
+# restore HOST: starts the first server of a new cluster, and gives it the old data with new tokens.
+restore() {
+  boot "$1"
+  follow "$1" 'snapshot restore'
+  open_section fix/recovery.md 'Replace the stolen secrets'
+  replace_tokens "$1"
+}
+
+open_section fix/recovery.md 'Start a new cluster'
+for host in primary secondary; do follow $host 'systemctl stop'; done
+follow primary 'muster init' >/dev/null
+restore primary
+
+open_section fix/recovery.md 'Start a new cluster'
+follow_line primary 'invite create' s/dc1/dc2/
+hand_over primary secondary invitation
+follow secondary 'muster enroll' >/dev/null
+restore secondary
+
+for host in primary secondary; do
+  is 200 knows $host "$(token_of primary management)"
+  for token in "${stolen_tokens[@]}"; do is 403 knows $host "$token"; done
+  is refused presents "$tmp/stolen/$host" $host
+  is refused joins "$stolen_key" $host
+done
 
 echo "theft passed (${SECONDS}s)"

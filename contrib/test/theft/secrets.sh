@@ -37,15 +37,27 @@ unbound_conf() {
     "interface: $2@5300" 'module-config: "validator iterator"'
 }
 
+# await_key HOST: waits until a host signs with its datacenter's only key. unbound would remember an earlier failure for a minute.
+await_key() { is "$(json '.Keys[].KeyTag' as_host "$1" dnssec status)" signing_keys "$1"; }
+signing_keys() { dig_at "${ip[$1]}" consul DNSKEY +dnssec | awk '$1 == "DNSKEY" { print $7 }'; }
+
 # start_resolver HOST: runs an unbound that "muster resolver apply" has set up for the host's agent.
 declare -A resolver_pid=()
 start_resolver() {
   local etc=$tmp/$1.root/etc/unbound
   mkdir -p "$etc/unbound.conf.d"
   { unbound_conf "$etc" "${ip[$1]}" && echo "include-toplevel: \"$etc/unbound.conf.d/*.conf\""; } >"$etc/unbound.conf"
+  await_key "$1"
   await 30 "the resolver of $1 is set up" enter "$1" 'muster resolver apply'
   spawn "unbound-$1" unbound -d -c "$etc/unbound.conf"
   resolver_pid[$1]=$!
+}
+
+# apply_anchors HOST also sends the signal with which the command makes the unbound of a running system drop its cache.
+apply_anchors() {
+  await_key "$1"
+  await 30 "the new anchor on $1" follow "$1" 'resolver apply'
+  kill -HUP "${resolver_pid[$1]}"
 }
 
 # validated ADDRESS NAME: prints the response code of the resolver at an address, "secure" if it has validated, and the records.
