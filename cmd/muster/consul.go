@@ -71,10 +71,11 @@ func requireMuster(ctx context.Context, agent *client.Client) error {
 func (s *commandSet) consulConfirmCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "confirm",
-		Usage:     "let the sync overwrite and delete keys that differ from their owner's",
+		Usage:     "let the sync overwrite existing keys under a prefix",
 		ArgsUsage: "PREFIX",
-		Description: "The sync does not copy a prefix over other keys, and muster doctor says what a copy would change.\n" +
-			"This command allows it, once. Keys that are locked stay as they are.",
+		Description: "The sync copies the keys under a prefix from the side that owns it. If the other side already has\n" +
+			"different keys there, the sync waits, and muster doctor says what it would overwrite or delete.\n" +
+			"This command lets the sync go ahead once. Locked keys stay as they are.",
 		Flags: console.AgentFlags(&cli.StringFlag{Name: "owner", Usage: "the `SIDE` whose keys win: consul or muster"}),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 1, 1); err != nil {
@@ -105,7 +106,7 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			"With -in muster, Consul's services are removed from muster instead. The command asks first if muster would lose any, and without a terminal it then needs -yes.",
 		Flags: consulFlags(
 			&cli.StringFlag{Name: "in", Usage: "remove copies from `SIDE`: consul or muster", Value: "consul"},
-			&cli.StringFlag{Name: "origin", Usage: "remove only the copies of one cluster: nodes whose meta muster-copy is `ID`"},
+			&cli.StringFlag{Name: "origin", Usage: "remove only the copies that one muster cluster has made. Their nodes have that cluster's `ID` in the meta key muster-copy"},
 			console.DatacenterFlag(),
 			console.YesFlag(),
 		),

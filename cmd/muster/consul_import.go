@@ -30,7 +30,7 @@ func (s *commandSet) consulImportCommand() *cli.Command {
 			console.SwitchFlag("dry-run", "print what would happen, and change nothing"),
 			console.SwitchFlag("overwrite", "replace entries that differ in muster, except locked keys"),
 			console.SwitchFlag("without-acls", "leave out policies, roles, auth methods and tokens"),
-			console.SwitchFlag("take-over", "after the sync: import only the external nodes that it has copied"),
+			console.SwitchFlag("take-over", "once the sync has ended, turn the external nodes that it copied into muster's own, and import nothing else"),
 			console.FormatFlag(),
 		),
 		Action: s.consulImport,

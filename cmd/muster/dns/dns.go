@@ -46,9 +46,9 @@ func (s *commandSet) keyCreateCommand() *cli.Command {
 		Name:      "create",
 		Usage:     "create a key, and print it in the format of the program that will use it",
 		ArgsUsage: "KEY",
-		Description: "A name is relative to the domain. In it, * stands for one label or several: *.dhcp, _acme-challenge.*\n" +
-			"A network stands for the reverse names of its addresses: 10.1.0.0/16\n" +
-			"The secret is printed only once. -update changes a key and leaves its secret.",
+		Description: "Each -name is relative to the domain, and * in it stands for one or more labels, as in *.dhcp or _acme-challenge.*\n" +
+			"If a -name is a network, such as 10.1.0.0/16, the key may write the reverse names of its addresses.\n" +
+			"The secret is printed only once. -update changes what an existing key may do, and keeps its secret.",
 		Flags: console.AgentFlags(
 			&cli.StringSliceFlag{Name: "name", Usage: "the key may write `NAME`; may be repeated"},
 			console.SwitchFlag("transfer", "the key may copy the zone"),
@@ -227,7 +227,7 @@ func printDNSRecords(w io.Writer, records []api.DNSRecord) {
 func (s *commandSet) recordDeleteCommand() *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete records", ArgsUsage: "[NAME]",
-		Description: "Name the records, their key, or both. *.dhcp means all below dhcp.",
+		Description: "Select the records by NAME, by the -key that wrote them, or by both. The NAME *.dhcp means all names below dhcp.",
 		Flags:       console.AgentFlags(append(recordFlags(), console.DatacenterFlag())...),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 0, 1, "the name"); err != nil {

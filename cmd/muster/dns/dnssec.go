@@ -202,7 +202,7 @@ func (s *commandSet) dnssecDSCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "ds",
 		Usage:       "print the DS records, and the trust anchors in the formats of resolvers",
-		Description: "With -for, print only the lines, for a file.",
+		Description: "With -for, it prints only the lines for one resolver, so that you can redirect them to a file.",
 		Flags:       append(console.ReadFlags(), &cli.StringFlag{Name: "for", Usage: "print only the lines for `RESOLVER`: " + strings.Join(names, ", ")}),
 		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			only := c.String("for")

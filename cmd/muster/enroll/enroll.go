@@ -127,7 +127,7 @@ func (s *commandSet) enrollCommand() *cli.Command {
 				"or while this node's name still belongs to a client that is gone", DefaultText: "one attempt"},
 			console.SwitchFlag("if-needed", "keep the key of a host that has enrolled, even if the invitation names its node"),
 			console.SwitchFlag("restore", "only restore a deleted enrolment.json, with the host's token. It needs no invitation"),
-			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},
+			&cli.IntFlag{Name: "step", Usage: "take step `N` (2 or 3) of securing a running cluster after init -in-place. It needs no invitation", DefaultText: "none"},
 		),
 		Action: s.withHost(s.enroll),
 	}

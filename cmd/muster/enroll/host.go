@@ -86,7 +86,7 @@ type settings struct {
 // hostFlags returns a command's own flags, followed by those that describe this host.
 func hostFlags(own ...cli.Flag) []cli.Flag {
 	return append(own,
-		&cli.StringFlag{Name: "config-dir", Usage: "write the configuration to `DIR`. With another one than the default, the agent is not started", Value: console.ConfigDir},
+		&cli.StringFlag{Name: "config-dir", Usage: "write the configuration to `DIR`. If you change this, you must start the agent yourself", Value: console.ConfigDir},
 		&cli.StringFlag{Name: "data-dir", Usage: "the agent's state is in `DIR`", DefaultText: console.DataDir + ", or with -config-dir its data_dir"},
 		&cli.StringFlag{Name: "node", Usage: "`NAME` of this node", DefaultText: "the host's name"},
 		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the one that leads to the servers"},

@@ -30,7 +30,7 @@ func (s *commandSet) initCommand() *cli.Command {
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1, or that of an earlier run"},
 			&cli.StringFlag{Name: "domain", Usage: "`NAME` of the cluster's DNS zone, which all hosts inherit", DefaultText: "consul, or that of an earlier run"},
-			&cli.BoolFlag{Name: "in-place", Usage: "begin to secure the running, open cluster of this server, and keep its data"},
+			&cli.BoolFlag{Name: "in-place", Usage: "add encryption and ACLs to this server's running cluster, and keep its data. This is step 1 of 3; enroll -step does the others"},
 			&cli.StringFlag{Name: "snapshot", Usage: "after all servers are lost, rebuild the cluster from the snapshot in `FILE`, with its CA, hosts and tokens"},
 			&cli.StringFlag{Name: "gossip-key-file", Usage: "with -snapshot: a surviving host's gossip/keyring.json, or a `FILE` with the key"},
 			&cli.StringSliceFlag{Name: "revoke", Usage: "with -snapshot: do not admit the host `NODE` again (repeatable)"},

@@ -36,14 +36,14 @@ func (s *commandSet) inviteCommand() *cli.Command {
 					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable); '*' means any", DefaultText: "any; with -node, the services that the previous host was allowed"},
 					&cli.StringFlag{Name: "node", Usage: "invite one host to take over the node `NAME`. When it enrolls, the host that had this name is revoked"},
 					&cli.DurationFlag{Name: "revoke-after", Usage: "revoke each of its clients when it has been gone for `TIME`, which frees its name", DefaultText: "never"},
-					&cli.StringFlag{Name: "datacenter", Usage: "for one host, which starts the new datacenter `NAME` and joins it to this one"},
+					&cli.StringFlag{Name: "datacenter", Usage: "invite one host to start the new datacenter `NAME` and join it to this one"},
 					console.FormatFlag(),
 				),
 				Action: s.AgentAction(s.createInvitation),
 			},
 			{Name: "list", Usage: "list the invitations", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listInvitations)},
 			{
-				Name: "revoke", Usage: "end an invitation; hosts that have used it stay", ArgsUsage: "ID",
+				Name: "revoke", Usage: "cancel an invitation; hosts that have already used it stay enrolled", ArgsUsage: "ID",
 				Flags: console.AgentFlags(), Action: s.withArgument(s.revokeInvitation),
 			},
 		},
@@ -153,7 +153,7 @@ func (s *commandSet) hostCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list the enrolled hosts", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listHosts)},
 			{
-				Name: "revoke", Usage: "end a host's certificate and token, and remove its node", ArgsUsage: "NODE",
+				Name: "revoke", Usage: "revoke a host's certificate and token, and remove its node", ArgsUsage: "NODE",
 				Flags: console.AgentFlags(console.YesFlag(), &cli.StringFlag{Name: "datacenter", Usage: "instead of a node, revoke all servers of the linked datacenter `NAME`"}),
 				Action: func(c *cli.Context) error {
 					if c.IsSet("datacenter") {

@@ -69,7 +69,8 @@ func (s *commandSet) datacenterMaintCommand() *cli.Command {
 		Name:        "maint",
 		Usage:       "take a datacenter out of failover, or put it back",
 		ArgsUsage:   "DATACENTER",
-		Description: "This affects failover from the agent's datacenter. If DATACENTER is the agent's own, no other datacenter fails over to it.",
+		Description: "With -enable, the agent's datacenter no longer fails over to DATACENTER.\n" +
+			"If you name the agent's own datacenter, no other datacenter fails over to it.",
 		Flags: console.AgentFlags(
 			console.SwitchFlag("enable", "take DATACENTER out of failover"),
 			console.SwitchFlag("disable", "put DATACENTER back"),
@@ -110,7 +111,7 @@ func (s *commandSet) datacenterRemoveCommand() *cli.Command {
 		Name:        "remove",
 		Usage:       "remove a datacenter that is gone for good",
 		ArgsUsage:   "DATACENTER",
-		Description: "Stop its servers first. All datacenters then treat them as left.",
+		Description: "Stop its servers first. The command marks them as having left, in all datacenters.",
 		Flags:       console.AgentFlags(console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 1, 1, "the name of a datacenter"); err != nil {

@@ -25,7 +25,7 @@ func (s *commandSet) lockCommand() *cli.Command {
 		Description: "Waits for the lock PREFIX/.lock, or with -n for one of several slots, and runs the command.\n" +
 			"The command never outlives the lock. If the lock is lost, or this program ends in any way, the command\n" +
 			"and everything it started get SIGTERM, and SIGKILL after five seconds. This includes processes that it\n" +
-			"leaves in the background. Clients of Consul that lock the same prefix take turns with it.\n" +
+			"leaves in the background. It uses the same locks as Consul's client libraries.\n" +
 			"Flags go before PREFIX. Exit code 1: the lock was not obtained, or was lost.",
 		Flags: console.AgentFlags(
 			&cli.IntFlag{Name: "n", Value: 1, Usage: "allow this many `HOLDERS` at a time; use the same number everywhere"},
@@ -37,7 +37,7 @@ func (s *commandSet) lockCommand() *cli.Command {
 			console.SwitchFlag("child-exit-code", "exit with 2 if the command fails; without this, a failing command exits with 0"),
 			console.SwitchFlag("verbose", "report each step on standard error"),
 			shellFlag(),
-			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; the session is on a server there, so only its TTL ends it if this host fails", DefaultText: "the agent's own"},
+			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; if this host fails, the lock is then released only when its session's TTL expires", DefaultText: "the agent's own"},
 		),
 		Action: s.lock,
 	}
