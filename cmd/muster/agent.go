@@ -36,7 +36,7 @@ func (s *commandSet) agentCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "agent",
 		Usage:       "run an agent",
-		Description: "SIGHUP reloads the configuration. SIGINT and SIGTERM stop the agent; a second one stops it immediately.",
+		Description: "SIGHUP reloads the configuration. SIGINT and SIGTERM shut the agent down, and a second signal ends it immediately.",
 		Flags:       agentFlags(paths),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 0, 0); err != nil {

@@ -290,7 +290,7 @@ func (s *commandSet) validateCommand() *cli.Command {
 		Flags: []cli.Flag{
 			console.SwitchFlag("quiet", "print nothing if everything is valid"),
 			console.SwitchFlag("as-agent", "fail only for mistakes that keep an agent from starting, and report the others as warnings"),
-			&cli.StringFlag{Name: "config-format", Usage: "`FORMAT`, json or hcl, as for Consul; a file that an agent would skip is then a mistake"},
+			&cli.StringFlag{Name: "config-format", Usage: "`FORMAT` (json or hcl) is accepted as in Consul, but the agent still reads only *.json and *.hcl, so other files then count as mistakes"},
 			console.FormatFlag(),
 		},
 		Action: s.validate,

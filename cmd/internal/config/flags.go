@@ -29,7 +29,7 @@ var Flags = []Flag{
 	{"adopt-consul", "adopt_consul", "take over, once, the registrations and tokens in `DIR`, the data directory of a stopped Consul agent", ""},
 	{"server", "server", "run as a server: take part in raft", ""},
 	{"bootstrap", "bootstrap", "start a cluster with this server only", ""},
-	{"bootstrap-expect", "bootstrap_expect", "start a cluster once `N` servers have joined; one of them needs it", "none"},
+	{"bootstrap-expect", "bootstrap_expect", "start a cluster once `N` servers have joined; at least one server needs this flag", "none"},
 	{"retry-join", "retry_join", "join the agent at `ADDRESS`; retry until one answers (repeatable)", ""},
 	{"retry-interval", "retry_interval", "`TIME` between two attempts to join", "2s"},
 	{"retry-max", "retry_max", "stop the agent after `N` failed attempts to join", "0, never"},

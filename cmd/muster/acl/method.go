@@ -89,7 +89,7 @@ func setFromFlags(c *cli.Context, fields map[string]*string) {
 
 func (s *commandSet) ruleCommands() []*cli.Command {
 	own := []cli.Flag{
-		&cli.StringFlag{Name: "selector", Usage: "`EXPRESSION` over value.NAME and list.NAME that a login must match", DefaultText: "every login"},
+		&cli.StringFlag{Name: "selector", Usage: "`EXPRESSION` that a login must match. value.NAME and list.NAME are the JWT's claims, as the auth method maps them", DefaultText: "every login"},
 		&cli.StringFlag{Name: "bind-type", Usage: "`TYPE` of the grant: service, node, role, policy or templated-policy", DefaultText: "service"},
 		&cli.StringFlag{Name: "bind-name", Usage: "`NAME` of the grant; may contain ${value.NAME}"},
 		&cli.StringFlag{Name: "bind-vars", Usage: "`name=VALUE` for a templated policy; may contain ${value.NAME}"},

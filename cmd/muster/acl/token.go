@@ -24,8 +24,10 @@ func (s *commandSet) tokenCommands() []*cli.Command {
 			"Settings without a flag stay unchanged.",
 			slices.Concat(tokenKind.idFlags(
 				&cli.StringFlag{Name: "description", Usage: "`TEXT` that describes the token"}, variableFlag(), replaceTemplateFlag(),
-				console.SwitchFlag("merge-policies", "add policies, as -append-policy-name does"), console.SwitchFlag("merge-roles", "add roles"),
-				console.SwitchFlag("merge-service-identities", "add service identities"), console.SwitchFlag("merge-node-identities", "add node identities"),
+				console.SwitchFlag("merge-policies", "make -policy-id and -policy-name add to the token's policies, instead of replacing them"),
+				console.SwitchFlag("merge-roles", "the same for -role-id and -role-name"),
+				console.SwitchFlag("merge-service-identities", "the same for -service-identity"),
+				console.SwitchFlag("merge-node-identities", "the same for -node-identity"),
 			), grantFlags("", true), grantFlags("append-", true)), changeToken),
 		s.tokenCloneCommand(),
 		tokenKind.delete(s),

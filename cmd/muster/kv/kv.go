@@ -37,7 +37,7 @@ func keyArgument(c *cli.Context) string {
 // casFlags returns the flags for check-and-set writes.
 func casFlags() []cli.Flag {
 	return []cli.Flag{
-		console.SwitchFlag("cas", "check and set: write only if the key's ModifyIndex equals -modify-index"),
+		console.SwitchFlag("cas", "check and set: change the key only if its ModifyIndex equals -modify-index"),
 		&cli.Uint64Flag{Name: "modify-index", Usage: "the ModifyIndex that -cas compares with", DefaultText: "0, the key does not exist"},
 	}
 }

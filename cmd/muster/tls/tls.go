@@ -86,7 +86,7 @@ func (s *commandSet) createCACommand() *cli.Command {
 	return &cli.Command{
 		Name:        "create",
 		Usage:       "create a CA in the current directory",
-		Description: "Certificates signed by this key give access to the cluster: do not keep the key on its machines.\nExisting files are never overwritten.",
+		Description: "Whoever has the CA's key can get access to the cluster, so do not leave the key's file on the cluster's machines.\nExisting files are never overwritten.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "common-name", Usage: "`NAME` of the CA", DefaultText: "Muster Agent CA"},
 			&cli.IntFlag{Name: "days", Usage: "valid for `DAYS`", Value: 1825},
