@@ -66,9 +66,9 @@ func printDatacenters(w, advice io.Writer, all []api.Datacenter) {
 
 func (s *commandSet) datacenterMaintCommand() *cli.Command {
 	return &cli.Command{
-		Name:        "maint",
-		Usage:       "take a datacenter out of failover, or put it back",
-		ArgsUsage:   "DATACENTER",
+		Name:      "maint",
+		Usage:     "take a datacenter out of failover, or put it back",
+		ArgsUsage: "DATACENTER",
 		Description: "With -enable, the agent's datacenter no longer fails over to DATACENTER.\n" +
 			"If you name the agent's own datacenter, no other datacenter fails over to it.",
 		Flags: console.AgentFlags(
