@@ -19,13 +19,13 @@ func (s *commandSet) replicationCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "replication",
 		Usage: "show or set from which datacenter tokens, policies and roles are copied",
-		Description: "With -primary, the command first lists the local entries that would collide with the primary's, change or be deleted,\n" +
+		Description: "With -primary, the command first lists this datacenter's entries that would collide with the primary's, change or be deleted,\n" +
 			"and stops if there are any. To stop copying, give -primary the name of this datacenter.\n" +
 			"The copies then stay, and you can change them here.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "primary", Usage: "copy from the datacenter `NAME`. Its management tokens then manage this one"},
-			console.SwitchFlag("force", "with -primary, continue even if local entries collide, change or are deleted"),
-			console.SwitchFlag("adopt", "with -primary, turn local entries into copies if the primary has an entry with the same ID"),
+			console.SwitchFlag("force", "with -primary, continue even if entries collide, change or are deleted"),
+			console.SwitchFlag("adopt", "with -primary, turn this datacenter's own entries into copies if the primary has an entry with the same ID"),
 			console.SwitchFlag("dry-run", "with -primary, only list"),
 			console.DatacenterFlag(), console.FormatFlag(),
 		),

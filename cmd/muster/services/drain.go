@@ -31,7 +31,7 @@ func (s *commandSet) drainCommand() *cli.Command {
 			&cli.IntFlag{
 				Name: "min-others", DefaultText: "none",
 				Usage: "refuse to drain if a service would be left with fewer than `N` healthy instances. " +
-					"An instance that is already out of DNS can always be drained",
+					"A service is exempt if the instances that you drain are already out of DNS",
 			},
 			&cli.StringFlag{Name: "reason", Usage: "`TEXT` that says why", Value: "draining"},
 			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node; the agent does not leave"},

@@ -29,7 +29,7 @@ func (s *commandSet) readyCommand() *cli.Command {
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "service", Usage: "also fail unless this agent's instance `ID` is healthy and in its DNS"},
 			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `DURATION`, also while the agent is not up", DefaultText: "one try"},
-			console.SwitchFlag("current-settings", "also fail if the agent runs with its previous settings because its files have a mistake, or if it cannot open its HTTPS port"),
+			console.SwitchFlag("current-settings", "also fail if the agent runs with its previous settings because it found a mistake in its files at startup, or if it cannot open its HTTPS port"),
 		),
 		Action: func(c *cli.Context) error {
 			if c.IsSet("service") { // the control socket shows no instances
