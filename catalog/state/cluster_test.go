@@ -94,7 +94,6 @@ func knownOf(d *catalog.Datacenters) []catalog.Datacenter {
 	return d.Known
 }
 
-// Followers of older releases could not read the row.
 func TestRestoreKeepsTheDatacentersWithTheLinks(t *testing.T) {
 	// cluster returns a state that lists some datacenters, unless there are none.
 	cluster := func(names ...string) *State {
@@ -146,6 +145,7 @@ func TestRestoreKeepsTheDatacentersWithTheLinks(t *testing.T) {
 	}
 }
 
+// Followers of older releases could not read the row.
 func TestDatacentersAreNotInTheFeed(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "elsewhere"}}})

@@ -113,7 +113,7 @@ func (f *fleet) pass() {
 		}
 		f.leader.health.last[m.ID] = k
 	}
-	f.leader.cfg = Config{Datacenter: "dc1", Expect: f.expect, Raft: fixedServers{servers: f.Servers()}}
+	f.leader.cfg = Config{Datacenter: "dc1", Expect: f.expect, Raft: fixedServers{servers: f.Servers()}, Cluster: fixedMembers(f.members)}
 	s := f.leader.observe(f.members, f.state.Snapshot(), time.Now())
 
 	var d plan
