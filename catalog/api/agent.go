@@ -283,6 +283,9 @@ const DefaultTokenHeader = "X-Muster-Default-Token"
 // rules that the token lacks, in the syntax of a policy.
 const MissingRulesHeader = "X-Muster-Missing-Rules"
 
+// DownPolicyRemark ends a [MissingRulesHeader] that says nothing about the token, because acl.down_policy has decided.
+const DownPolicyRemark = " # no token has them while the agent reaches no server, because of acl.down_policy"
+
 // WarningHeader is set on the response to a change that succeeded, but has a flaw that the caller should know.
 const WarningHeader = "X-Muster-Warning"
 

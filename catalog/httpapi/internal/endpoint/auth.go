@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/acl/needs"
+	"muster/catalog/api"
 )
 
 // ACL is what the agent provides for enforcement and for the ACL routes.
@@ -267,7 +268,7 @@ func (r *Request) missingRules() string {
 
 	rules := needs.Missing(r.auth.caller.Authorizer, r.Needs)
 	if rules != "" && r.auth.caller.AccessorID == acl.DownPolicyID {
-		return rules + " # no token has them while the agent reaches no server, because of acl.down_policy"
+		return rules + api.DownPolicyRemark
 	}
 	return rules
 }

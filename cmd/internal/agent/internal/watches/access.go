@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/acl/needs"
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/watch"
 	"muster/cmd/internal/config"
@@ -74,6 +75,11 @@ func (e *hiddenError) Error() string {
 
 func (e *hiddenError) Unwrap() error { return watch.ErrHidden }
 
+// errDownPolicy says that a result is empty for every token, as it also is just before a new client has loaded its catalog.
+// It is no hiddenError. Otherwise a default token that is narrow on purpose would give way to the host's token, which may
+// see everything a moment later.
+var errDownPolicy = errors.New("acl.down_policy hides the result until the agent reaches a server")
+
 // reader performs the reads of one watch, on one goroutine.
 type reader struct {
 	agent  Agent
@@ -118,6 +124,10 @@ func (a Agent) readAs(ctx context.Context, secret string, p watch.Plan, index ui
 	body, at, err := self.Blocking(ctx, read, index)
 	if err != nil || !isEmpty(body) {
 		return body, at, err
+	}
+
+	if strings.HasSuffix(missing, api.DownPolicyRemark) {
+		return nil, 0, errDownPolicy
 	}
 
 	// Servers up to 0.8.0 do not report missing rules.

@@ -24,6 +24,7 @@ const (
 	hidden = "hidden" // empty, with the header that names the missing rules
 	silent = "silent" // hidden by a server of 0.8.0, so that only the local catalog tells
 	gone   = "gone"   // the token is unknown
+	cutOff = "cutOff" // hidden by down_policy
 )
 
 // fakeAgent has the default token "default" and the host's token "host". It records the tokens that are sent.
@@ -40,6 +41,9 @@ func fakeAgent(answers map[string]string, sent *[]string) Agent {
 			http.Error(w, "ACL not found", http.StatusForbidden)
 		case hidden:
 			w.Header().Set(api.MissingRulesHeader, "RULES")
+			fmt.Fprint(w, `[]`)
+		case cutOff:
+			w.Header().Set(api.MissingRulesHeader, "RULES"+api.DownPolicyRemark)
 			fmt.Fprint(w, `[]`)
 		default:
 			fmt.Fprint(w, `[]`)
@@ -82,6 +86,7 @@ func TestRead(t *testing.T) {
 		{"neither token sees anything", nodes, answers{"default": hidden, "host": hidden}, "default host", "skipped"},
 		{"with older servers", nodes, answers{"default": silent, "host": full}, "default host", "[1]"},
 		{"an unknown token is an error", nodes, answers{"default": gone, "host": full}, "default", "failed"},
+		{"down_policy is no reason to use the host's token", nodes, answers{"default": cutOff, "host": full}, "default", "failed"},
 
 		{"a watch keeps its own token", config.Watch{Plan: nodes.Plan, Token: "own"}, answers{"own": hidden, "host": full}, "own", "skipped"},
 		{"events need their own", config.Watch{Plan: watch.Plan{Type: "event"}}, answers{"default": hidden, "host": full}, "default", "skipped"},
