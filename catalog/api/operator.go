@@ -130,6 +130,8 @@ type Keyring struct {
 type KeyringExceptions struct {
 	Revoked []string `json:",omitempty"` // revoked hosts that still gossip, and would learn a new key
 	Failed  []string `json:",omitempty"` // other members that gossip counts as failed, and that would miss it
+	// NoLeader says that the server which answered has no leader. It may be cut off from most of the others.
+	NoLeader bool `json:",omitempty"`
 }
 
 // KeysHeader sets the scope of a keyring request from a server of another datacenter. With KeysOfDatacenter, the

@@ -73,14 +73,20 @@ func (s *commandSet) surveyKeys(ctx context.Context, agent *client.Client, k cli
 	}
 
 	keys := map[string]int{}
-	var revoked, failed, unchecked []string
+	var revoked, failed, leaderless, unchecked []string
 	for _, ring := range rings {
 		maps.Copy(keys, ring.Keys)
-		if ring.Exceptions != nil {
-			revoked = append(revoked, withDatacenter(ring, ring.Exceptions.Revoked)...)
-			failed = append(failed, withDatacenter(ring, ring.Exceptions.Failed)...)
-		} else if !ring.WAN {
-			unchecked = append(unchecked, ring.Datacenter)
+		if ring.Exceptions == nil {
+			if !ring.WAN {
+				unchecked = append(unchecked, ring.Datacenter)
+			}
+			continue
+		}
+
+		revoked = append(revoked, withDatacenter(ring, ring.Exceptions.Revoked)...)
+		failed = append(failed, withDatacenter(ring, ring.Exceptions.Failed)...)
+		if ring.Exceptions.NoLeader {
+			leaderless = append(leaderless, ring.Datacenter)
 		}
 	}
 
@@ -89,6 +95,14 @@ func (s *commandSet) surveyKeys(ctx context.Context, agent *client.Client, k cli
 			"Stop their agents, or block the hosts in your firewall. Gossip then takes some seconds to notice that they are gone",
 			nameList(revoked))
 	}
+
+	// A server that is cut off counts all the others as failed, and would change the key without them. The cluster would
+	// then stay split after the network has healed. Such a server may also have missed a revocation.
+	if len(leaderless) > 0 {
+		return keySurvey{}, fmt.Errorf("the server that answered for %s has no leader, so a new key might shut out most of the cluster. "+
+			"Start the other servers or repair the network first", nameList(leaderless))
+	}
+
 	if s.reportFailedMembers(rings) != nil {
 		return keySurvey{}, fmt.Errorf("some members did not answer, and a new key would shut them out. `%[1]s doctor` says more. "+
 			"To remove a datacenter that is gone for good, run `%[1]s operator datacenter remove NAME`", s.Name)

@@ -102,6 +102,11 @@ func TestKeyringRotate(t *testing.T) {
 			keys:  "a", stderr: "db1: did not answer\nError: no key was changed: some members did not answer", code: 1,
 		},
 		{
+			name:  "a server that is cut off does not leave the majority behind",
+			agent: &keyedAgent{keys: []string{"a"}, dc2: reports(api.KeyringExceptions{Failed: []string{"s2", "s3"}, NoLeader: true})},
+			keys:  "a", stderr: "no key was changed: the server that answered for dc2 has no leader", code: 1,
+		},
+		{
 			name:  "an older server cannot vouch for its hosts",
 			agent: &keyedAgent{keys: []string{"a"}},
 			keys:  "a", stderr: "too old to say whether a revoked host in dc2", code: 1,

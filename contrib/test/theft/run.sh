@@ -179,6 +179,12 @@ crash "${pid[visitor]}"
 await 60 'the rotation' admin server1 keyring -rotate
 is refused joins "$key" server4
 
+step 'a server without a leader does not change the key alone'
+key=$(gossip_key server1)
+crash "${pid[server3]}" "${pid[server5]}"
+patience=60 refused 'answered for dc1 has no leader' admin server1 keyring -rotate
+is "$key" jq -r '.Body.Keys[]' "$tmp/server1/gossip/keyring.json"
+
 step 'in another cluster, the thief has had access to both datacenters'
 stop_all
 init primary

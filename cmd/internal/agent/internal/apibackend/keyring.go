@@ -74,7 +74,10 @@ func (o *Operator) keyExceptions() *api.KeyringExceptions {
 	if o.Node.WAN != nil {
 		wan = o.Node.WAN.Members()
 	}
-	return exceptionsAmong(o.Node.LAN.Members(), wan, o.Node.Config().Datacenter, isRevoked)
+
+	out := exceptionsAmong(o.Node.LAN.Members(), wan, o.Node.Config().Datacenter, isRevoked)
+	out.NoLeader = !o.Node.HasLeader()
+	return out
 }
 
 // exceptionsAmong finds the exceptions among the members of a datacenter. The WAN pool counts too: a stolen server that
