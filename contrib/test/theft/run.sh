@@ -106,6 +106,8 @@ await_match 0 'dc1 is founded' '*is their primary again*' follow server1 'muster
 boot server1
 follow server1 'snapshot restore'
 is red admin server1 kv get shop/color
+# A primary that took itself for a copy could not change this token.
+admin server1 acl token update -id 00000000-0000-0000-0000-000000000002 -description 'Anonymous Token of dc1' >/dev/null
 
 open_section fix/recovery.md 'Replace the stolen secrets'
 replace_tokens server1
