@@ -38,6 +38,15 @@ func TestApplyAndUndo(t *testing.T) {
 	})
 }
 
+func TestAUnitThatWantsConsulCannotStartItDuringTheMove(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		h.consulIsWanted = true
+
+		h.succeeds(applyCommand)
+		h.wantMoved()
+	})
+}
+
 func TestApplyGoesBackIfAnythingIsWorse(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -48,6 +48,7 @@ type fakeHost struct {
 	consulStatus   map[string]string // by check; passing if missing
 	consulPorts    map[string]int    // by service
 	consulDefault  bool              // it has a default token
+	consulIsWanted bool              // a unit with Wants= for it is restarted as soon as it dies
 
 	muster        *local.Store // nil while it does not run
 	musterPort    int
@@ -211,6 +212,9 @@ func (h *fakeHost) startConsul() {
 	if isGuarded && h.read(decidingFile) != "" {
 		return
 	}
+	if strings.Contains(h.read(killFile(consulUnit)), "[Unit]\nConditionPathExists=!/\n") {
+		return
+	}
 	if h.muster != nil && h.musterPort == 8500 {
 		h.t.Error("Consul starts while muster has its ports")
 	}
@@ -291,6 +295,9 @@ func (h *fakeHost) change(verb, unit string) error {
 	switch verb + " " + unit {
 	case "kill " + consulUnit:
 		h.consulRuns = h.consulRuns && h.read(killFile(consulUnit)) == "" // systemd would restart it
+		if h.consulIsWanted {
+			h.startConsul()
+		}
 	case "stop " + consulUnit:
 		h.t.Error("Consul is stopped, which deregisters its services")
 	case "start " + consulUnit:

@@ -67,8 +67,9 @@ ConditionPathExists=!` + decidingFile + "\n"
 	// systemd keeps the order of a unit that it skips. So programs that waited for Consul at boot now wait for muster.
 	orderText = "After=" + musterUnit + "\n"
 
-	// With these, a killed Consul neither comes back nor leaves its cluster.
-	killText = "[Service]\nRestart=no\nRestartForceExitStatus=\nExecStop=\n"
+	// With these, a killed Consul neither comes back nor leaves its cluster. The condition never holds. Without it, a
+	// program that wants Consul and exits with it would start Consul again before the deciding file exists.
+	killText = "[Unit]\nConditionPathExists=!/\n[Service]\nRestart=no\nRestartForceExitStatus=\nExecStop=\n"
 )
 
 func guardFile(unit string) string { return "/etc/systemd/system/" + unit + ".d/muster.conf" }
