@@ -214,6 +214,10 @@ func (p *plan) compareChecks(ctx context.Context, added []file) error {
 		case isWorse(was, got.Status) && isWorse(later.Checks[id].Status, got.Status):
 			p.found(adoption.AboutCheck(id), "check %q is %s in Consul, but %s in muster's sandbox%s%s",
 				id, was, got.Status, excerpt(got.Output), got.remedy())
+		case got.IsScript && got.Status == catalog.Passing && was != catalog.Passing && later.Checks[id].Status == was:
+			p.found(adoption.AboutCheck(id), "script check %q is %s in Consul, but passing in muster's sandbox, so it may miss "+
+				"failures there: make sure that it needs no file in /tmp or /home, and none that only Consul's user can see. "+
+				"If Consul has just started, wait until it has run the check", id, was)
 		case got.IsScript && got.Status != catalog.Passing:
 			p.say("Note: script check %q is %s under both agents, so it is not known whether it works in muster's sandbox%s.",
 				id, got.Status, excerpt(got.Output))

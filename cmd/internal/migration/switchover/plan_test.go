@@ -58,6 +58,11 @@ func TestPlanFindsWhatWouldBeWorse(t *testing.T) {
 			"is critical in Consul, but warning", "check/service:web",
 		},
 		{
+			"a script does not see the file that drains its instance",
+			func(h *fakeHost) { h.consulStatus["service:web"] = "critical" },
+			"is critical in Consul, but passing in muster's sandbox", "check/service:web",
+		},
+		{
 			"a service is in a file with settings",
 			func(h *fakeHost) {
 				h.write("/etc/consul.d/web.hcl", `log_level = "info", service { name = "web", port = 80 }`)
