@@ -201,6 +201,18 @@ func TestUndoLeavesThePortsWithMusterIfConsulHasNoLeader(t *testing.T) {
 	})
 }
 
+func TestUndoSaysIfItCannotListTheChanges(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		before := h.files()
+		h.succeeds(applyCommand)
+		h.registerWithMuster("late")
+		h.muster = nil
+
+		wantText(t, h.succeeds(undoCommand), "could not be asked what has changed")
+		h.wantOnConsul(before)
+	})
+}
+
 func TestUndoKeepsTheOnlyCopyOfADefinition(t *testing.T) {
 	const copied = "/etc/muster.d/consul-web.hcl"
 	for name, change := range map[string]func(*fakeHost){

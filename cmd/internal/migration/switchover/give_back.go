@@ -40,6 +40,9 @@ func (s *Switch) giveBack(ctx context.Context, rec *record, muster *registration
 	}
 	if muster != nil {
 		s.listChanges(ctx, consul, *muster)
+	} else if rec.Verified {
+		s.say("Left for you: muster's agent could not be asked what has changed since the move. " +
+			"Repeat in Consul all registrations, deregistrations and maintenance since then.")
 	}
 
 	// muster's registrations would go out of date, and hide the host's instances in Consul.
