@@ -30,8 +30,11 @@ type file struct {
 	modified time.Time
 }
 
+// opener is [os.OpenFile], or that method of an [os.Root].
+type opener func(string, int, fs.FileMode) (*os.File, error)
+
 // readRegular reads a file, but does not wait for a pipe or read a device.
-func readRegular(open func(string, int, fs.FileMode) (*os.File, error), path string) (file, error) {
+func readRegular(open opener, path string) (file, error) {
 	f, err := open(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return file{}, err
@@ -135,13 +138,11 @@ func readConfigFiles(paths []string) ([]file, error) {
 			continue
 		}
 
-		inside, err := filesIn(os.DirFS(path), ".")
+		inside, err := filesIn(os.OpenFile, path)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, err
 		}
-		for _, name := range inside {
-			names = append(names, filepath.Join(path, name))
-		}
+		names = append(names, inside...)
 	}
 
 	var files []file
@@ -158,10 +159,20 @@ func readConfigFiles(paths []string) ([]file, error) {
 	return files, nil
 }
 
-// filesIn lists a directory without its subdirectories. A missing directory is empty.
-func filesIn(system fs.FS, dir string) ([]string, error) {
-	entries, err := fs.ReadDir(system, dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+// filesIn lists a directory without its subdirectories, but does not wait for a pipe in its place. A missing directory is
+// empty.
+func filesIn(open opener, dir string) ([]string, error) {
+	f, err := open(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	entries, err := f.ReadDir(-1)
+	if err != nil {
 		return nil, err
 	}
 
@@ -171,6 +182,7 @@ func filesIn(system fs.FS, dir string) ([]string, error) {
 			names = append(names, filepath.Join(dir, e.Name()))
 		}
 	}
+	slices.Sort(names)
 	return names, nil
 }
 
@@ -196,7 +208,7 @@ func (h *host) copyData(to string) error {
 
 // readData follows no link that leaves the directory, because Consul may run as root.
 func readData(dir string) ([]file, error) {
-	root, err := os.OpenRoot(dir)
+	root, err := os.OpenRoot(dir + "/") // without the slash, it would wait for a pipe
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +216,7 @@ func readData(dir string) ([]file, error) {
 
 	names := []string{"acl-tokens.json"}
 	for _, sub := range registrationDirs {
-		inside, err := filesIn(root.FS(), sub)
+		inside, err := filesIn(root.OpenFile, sub)
 		if err != nil {
 			return nil, err
 		}

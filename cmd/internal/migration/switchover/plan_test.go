@@ -110,6 +110,17 @@ func TestPlanFindsWhatWouldBeWorse(t *testing.T) {
 			"a pipe is among Consul's data", func(h *fakeHost) { h.must(syscall.Mkfifo(h.path("/opt/consul/services/2"), 0o600)) },
 			"not a regular file", "",
 		},
+		{
+			"a pipe is in place of a subdirectory", func(h *fakeHost) { h.must(syscall.Mkfifo(h.path("/opt/consul/checks/state"), 0o600)) },
+			"not a directory", "",
+		},
+		{
+			"a pipe is in place of Consul's data",
+			func(h *fakeHost) {
+				h.must(errors.Join(os.RemoveAll(h.path("/opt/consul")), syscall.Mkfifo(h.path("/opt/consul"), 0o600)))
+			},
+			"not a directory", "",
+		},
 	} {
 		onFakeHost(t, c.name, func(t *testing.T, h *fakeHost) {
 			c.change(h)
