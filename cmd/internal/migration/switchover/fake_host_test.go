@@ -50,14 +50,15 @@ type fakeHost struct {
 	consulDefault  bool              // it has a default token
 	consulIsWanted bool              // a unit with Wants= for it is restarted as soon as it dies
 
-	muster        *local.Store // nil while it does not run
-	musterPort    int
-	musterStatus  map[string]string // by check; passing if missing
-	musterProbe   map[string]string // the result of the last probe, if it differs from the status
-	sandboxStatus map[string]string
-	notInCatalog  string // a service that muster may not register
-	notInDNS      string
-	knowsToken    bool
+	muster         *local.Store // nil while it does not run
+	musterPort     int
+	musterStatus   map[string]string // by check; passing if missing
+	musterProbe    map[string]string // the result of the last probe, if it differs from the status
+	sandboxStatus  map[string]string
+	notInCatalog   string // a service that muster may not register
+	notInDNS       string
+	knowsToken     bool
+	musterIsCutOff bool // from its servers
 
 	properties map[string]string // further output of "systemctl show", by unit
 
@@ -354,6 +355,12 @@ func (h *fakeHost) Connect(addr, unit, token string) (*client.Client, error) {
 	return client.New(client.Config{Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if h.unitAt(addr) != unit {
 			http.Error(w, "connection refused", http.StatusBadGateway)
+			return
+		}
+
+		needsServers := r.URL.Path == "/v1/status/leader" || r.URL.Path == "/v1/acl/token/self"
+		if unit == musterUnit && h.musterIsCutOff && needsServers {
+			http.Error(w, "no servers", http.StatusInternalServerError)
 			return
 		}
 

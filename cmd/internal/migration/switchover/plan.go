@@ -62,11 +62,12 @@ func (s *Switch) plan(ctx context.Context) (checksTook time.Duration, err error)
 	}()
 
 	p := &plan{Switch: s, host: h}
-	if err := p.rehearse(ctx); err != nil {
+	err = p.rehearse(ctx)
+	open := s.report(p.findings) // a finding may explain the error
+	if err != nil {
 		return 0, err
 	}
-
-	if open := s.report(p.findings); open > 0 {
+	if open > 0 {
 		return 0, fmt.Errorf("%s, so this host cannot move yet. Nothing was changed", terminal.Count(open, "problem"))
 	}
 	for _, f := range h.serviceFiles {
@@ -110,13 +111,11 @@ func (p *plan) rehearse(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		p.report(p.findings)
 		return fmt.Errorf("muster would not start with Consul's service files and ports:\n%w", err)
 	}
 
 	rehearsal, err := adoption.Rehearse(ctx, &cfg, flags.Load, h.muster.user, h.consul.api)
 	if err != nil {
-		p.report(p.findings)
 		return err
 	}
 	p.findings = append(p.findings, rehearsal.Losses...)

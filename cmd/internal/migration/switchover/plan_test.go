@@ -79,6 +79,7 @@ func TestPlanFindsWhatWouldBeWorse(t *testing.T) {
 		{"a unit is bound to Consul", func(h *fakeHost) { h.properties[consulUnit] = "BoundBy=app.service" }, "BindsTo=", "unit/app.service"},
 
 		{"muster is not enabled", func(h *fakeHost) { h.properties[musterUnit] = "UnitFileState=disabled" }, "systemctl enable muster", ""},
+		{"muster's servers are unreachable", func(h *fakeHost) { h.musterIsCutOff = true }, "muster's agent has no leader", ""},
 		{"a Consul server", func(h *fakeHost) { h.consulSelf["Server"] = true }, "Consul server", ""},
 		{"a muster server", func(h *fakeHost) { h.write("/etc/muster.d/server.json", `{"server": true}`) }, "muster server", ""},
 		{"no systemd", func(h *fakeHost) { h.must(os.RemoveAll(h.path("/run/systemd"))) }, "does not run systemd", ""},
