@@ -139,7 +139,7 @@ func (s *Switch) finish(ctx context.Context, rec *record) error {
 	if err := s.endKill(ctx, rec.Unit); err != nil {
 		return err
 	}
-	if err := s.removeDataCopy(); err != nil {
+	if err := s.emptyDataCopy(); err != nil {
 		return err
 	}
 
@@ -153,8 +153,15 @@ func (s *Switch) finish(ctx context.Context, rec *record) error {
 	return nil
 }
 
-func (s *Switch) removeDataCopy() error {
-	if err := os.RemoveAll(s.path(dataCopy)); err != nil {
+// emptyDataCopy deletes the copy of Consul's data, and leaves that of an agent without registrations. The deciding file
+// still names the directory, so an agent that has lost its own data directory adopts again, and would not start without it.
+func (s *Switch) emptyDataCopy() error {
+	dir := s.path(dataCopy)
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+
+	if err := errors.Join(makeOpenDir(dir), makeOpenDir(filepath.Join(dir, "services")), atomicfile.SyncDir(dir)); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(s.path(stateDir))
@@ -173,7 +180,7 @@ func (s *Switch) resume(ctx context.Context, rec *record) error {
 
 	adopted, err := config.HasAdopted(s.path(config.PackageDataDir))
 	if adopted {
-		err = s.removeDataCopy()
+		err = s.emptyDataCopy()
 	}
 	return errors.Join(fmt.Errorf(`%w. Fix or accept the problems and run apply again, or go back with "muster consul switch undo"`, verifyErr), err)
 }

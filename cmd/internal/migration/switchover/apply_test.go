@@ -47,6 +47,20 @@ func TestAUnitThatWantsConsulCannotStartItDuringTheMove(t *testing.T) {
 	})
 }
 
+func TestAMovedHostStartsWithAnEmptyDataDirectory(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		h.succeeds(applyCommand)
+		h.must(os.RemoveAll(h.path("/var/lib/muster")))
+		h.write("/var/lib/muster/.keep", "")
+
+		h.reboot()
+
+		if h.musterPort != 8500 || h.muster.Instance("web") == nil {
+			t.Errorf("muster has port %d and the services %v, want 8500 and web", h.musterPort, h.muster.Instances())
+		}
+	})
+}
+
 func TestApplyGoesBackIfAnythingIsWorse(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -92,7 +92,7 @@ func (s *Switch) givePortsToConsul(ctx context.Context, rec *record) error {
 	}
 
 	// A muster that has not adopted yet no longer will, and one that has needs no copy.
-	return s.removeDataCopy()
+	return s.emptyDataCopy()
 }
 
 // dropAdopted deletes what the stopped agent has saved since the move. It acts as muster's user, who could have replaced
