@@ -97,6 +97,10 @@ func (p *plan) rehearse(ctx context.Context) error {
 	if leader, err := h.muster.api.Leader(ctx); err != nil || leader == "" {
 		p.found("", "muster's agent has no leader, so it could not register anything: run muster doctor -http-addr %s", h.muster.addr)
 	}
+	if leader, err := h.consul.api.Leader(ctx); err != nil || leader == "" {
+		p.found("consul-leader", "Consul's agent has no leader, so there are no DNS answers to compare muster's with, "+
+			"and undo would not work: check that Consul's servers run")
+	}
 
 	data := filepath.Join(p.path(rehearsalDir), "consul-data")
 	if err := h.copyData(data); err != nil {

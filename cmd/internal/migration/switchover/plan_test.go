@@ -76,6 +76,7 @@ func TestPlanFindsWhatWouldBeWorse(t *testing.T) {
 		{"Consul has a default token", func(h *fakeHost) { h.consulDefault = true }, "uses a default token", "acl.tokens.default"},
 		{"Consul has no ACLs", func(h *fakeHost) { h.consulSettings["ACLsEnabled"] = false }, "allows requests without", "acl.tokens.default"},
 		{"Consul allows all", func(h *fakeHost) { h.consulSettings["ACLDefaultPolicy"] = "allow" }, "allows requests without", "acl.tokens.default"},
+		{"Consul's servers are unreachable", func(h *fakeHost) { h.consulLeader = "" }, "Consul's agent has no leader", "consul-leader"},
 		{"a unit is bound to Consul", func(h *fakeHost) { h.properties[consulUnit] = "BoundBy=app.service" }, "BindsTo=", "unit/app.service"},
 
 		{"muster is not enabled", func(h *fakeHost) { h.properties[musterUnit] = "UnitFileState=disabled" }, "systemctl enable muster", ""},
