@@ -4,6 +4,7 @@ package switchover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -40,7 +41,7 @@ func TestApplyAndUndo(t *testing.T) {
 
 func TestAUnitThatWantsConsulCannotStartItDuringTheMove(t *testing.T) {
 	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
-		h.consulIsWanted = true
+		h.afterKill = h.startConsul
 
 		h.succeeds(applyCommand)
 		h.wantMoved()
@@ -58,6 +59,23 @@ func TestAMovedHostStartsWithAnEmptyDataDirectory(t *testing.T) {
 		if h.musterPort != 8500 || h.muster.Instance("web") == nil {
 			t.Errorf("muster has port %d and the services %v, want 8500 and web", h.musterPort, h.muster.Instances())
 		}
+	})
+}
+
+func TestConsulComesBackAlthoughNothingCanBeWritten(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		before := h.files()
+
+		// As on a full disk, the copy of Consul's data fails, and the drop-in cannot be replaced.
+		h.afterKill = func() {
+			guard := h.path(guardFile(consulUnit))
+			h.must(errors.Join(os.Remove(guard), os.Mkdir(guard, 0o755)))
+			h.must(os.Symlink("/", h.path("/opt/consul/services/2")))
+		}
+
+		out, _ := h.run(applyCommand)
+		wantText(t, out, "Consul runs again", "has not moved")
+		h.wantOnConsul(before)
 	})
 }
 

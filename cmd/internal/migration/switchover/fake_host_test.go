@@ -48,7 +48,6 @@ type fakeHost struct {
 	consulStatus   map[string]string // by check; passing if missing
 	consulPorts    map[string]int    // by service
 	consulDefault  bool              // it has a default token
-	consulIsWanted bool              // a unit with Wants= for it is restarted as soon as it dies
 
 	muster         *local.Store // nil while it does not run
 	musterPort     int
@@ -66,6 +65,8 @@ type fakeHost struct {
 	failAt   int // the step that fails
 	cutAfter int // the step after which the power is cut
 	inJob    bool
+
+	afterKill func() // what happens as soon as Consul is dead
 }
 
 type powerCut struct{}
@@ -296,8 +297,8 @@ func (h *fakeHost) change(verb, unit string) error {
 	switch verb + " " + unit {
 	case "kill " + consulUnit:
 		h.consulRuns = h.consulRuns && h.read(killFile(consulUnit)) == "" // systemd would restart it
-		if h.consulIsWanted {
-			h.startConsul()
+		if h.afterKill != nil {
+			h.afterKill()
 		}
 	case "stop " + consulUnit:
 		h.t.Error("Consul is stopped, which deregisters its services")

@@ -18,9 +18,10 @@ import (
 //
 // muster is what that agent has last had, or nil. expected says which of Consul's checks should pass.
 func (s *Switch) giveBack(ctx context.Context, rec *record, muster *registrations, expected registrations) error {
-	// Consul must not wait for a muster that may not start.
+	// Consul should not wait for a muster that may not start. But a full disk, which may be why the move has failed, must
+	// not leave the host without an agent.
 	if err := s.writeDropIn(guardFile(rec.Unit), conditionText); err != nil {
-		return err
+		s.say("Note: %v.", err)
 	}
 	if err := s.endKill(ctx, rec.Unit); err != nil {
 		return err
@@ -83,6 +84,9 @@ func (s *Switch) givePortsToConsul(ctx context.Context, rec *record) error {
 		}
 	}
 
+	// A muster that has not adopted yet no longer will, and one that has needs no copy. Both agents may need the space.
+	emptyErr := s.emptyDataCopy()
+
 	// Consul's unit may count as started only once it has joined its cluster. Each agent is judged later by its answers.
 	if err := s.systemctl(ctx, "start", "--no-block", "--", rec.Unit); err != nil {
 		s.say("Note: %v.", err)
@@ -90,9 +94,7 @@ func (s *Switch) givePortsToConsul(ctx context.Context, rec *record) error {
 	if err := s.systemctl(ctx, "start", "--no-block", musterUnit); err != nil {
 		s.say("Note: %v.", err)
 	}
-
-	// A muster that has not adopted yet no longer will, and one that has needs no copy.
-	return s.emptyDataCopy()
+	return emptyErr
 }
 
 // dropAdopted deletes what the stopped agent has saved since the move. It acts as muster's user, who could have replaced
