@@ -123,6 +123,8 @@ dpkg --remove muster
 [ ! -e "$resolved" ] || fail 'the resolver still forwards to muster'
 [[ ! -e /usr/bin/muster && -e /etc/muster.d/muster.json && -e /var/lib/muster/node-id ]] || fail 'remove must delete the binary and keep configuration and state'
 rm /etc/muster.d/site.json
+mkdir -p /var/lib/muster-switch/consul-data # what a host keeps after "muster consul switch"
+echo '{"adopt_consul":"/var/lib/muster-switch/consul-data","ports":{"dns":8600,"http":8500}}' >/etc/muster.d/zz-switch.json
 dpkg --purge muster
-[[ ! -e /etc/muster.d && ! -e /var/lib/muster ]] || fail 'purge left files behind'
+[[ ! -e /etc/muster.d && ! -e /var/lib/muster && ! -e /var/lib/muster-switch ]] || fail 'purge left files behind'
 echo 'packages passed'
