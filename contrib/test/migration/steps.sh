@@ -105,7 +105,8 @@ replace_agent() {
   stop=$(commands "$1" ConditionPathExists)
   start=$(commands "$1" '"adopt_consul"')
   shell "$1" "$stop"$'\n'"$start"
-  on "$1" test ! -e /var/lib/consul-copy
+  is '' on "$1" find /var/lib/consul-copy ! -type d
+  on "$1" test -d /var/lib/consul-copy/serf # by which an agent that has lost its data recognises the directory
 }
 
 # --- The sync
