@@ -53,7 +53,7 @@ func TestReloadNamesMissingRules(t *testing.T) {
 			{"a watch of a service", blind(`"type": "service", "service": "web"`),
 				`the handler of the watch of service "web" does not run: it can read nothing, because its token lacks these rules: ` + readWeb + " " + readNodes},
 			{"a watch of a key", blind(`"type": "key", "key": "a"`), `key "a" { policy = "read" }`},
-			{"a watch with an unknown token", watchFile(`"type": "nodes", "token": "typo"`, "http://handler.invalid/"), "its token cannot be used: ACL not found"},
+			{"a watch with an unknown token", watchFile(`"type": "nodes", "token": "typo"`, "http://handler.invalid/"), "its token is not valid: ACL not found"},
 			{"exec", `{"disable_remote_exec": false}`, `key_prefix "_rexec/" { policy = "write" }`},
 			{"a lock", `{"service": {"name": "db", "tag_rules": [{"tag": "primary", "lock": "db/.lock"}]}}`,
 				`DNS leaves out service "db", because ACLs refuse its registration. To follow a lock, it needs a token that also has these rules: ` +

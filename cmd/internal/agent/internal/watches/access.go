@@ -152,7 +152,9 @@ func (a Agent) predict(def config.Watch) error {
 	for _, secret := range a.secretsOf(def) {
 		missing, err := a.MissingRules(secret, needsOf(def.Plan))
 		if err != nil {
-			return fmt.Errorf("its token cannot be used: %w", err)
+			// The Ansible playbook undoes a change of settings if doctor says that a token "cannot be used". A watch
+			// is no reason for that, because its token may be created later.
+			return fmt.Errorf("its token is not valid: %w", err)
 		}
 		if missing == "" {
 			return nil
