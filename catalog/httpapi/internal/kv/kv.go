@@ -101,7 +101,7 @@ func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (
 	trimmed := needs.FallbackKey(key)
 	return func(snap *state.Snapshot) (endpoint.Result, error) {
 		result, err := find(snap, key)
-		if err == nil && !result.Missing || errors.Is(err, endpoint.ErrNotShort) || trimmed == key {
+		if (err == nil && !result.Missing) || errors.Is(err, endpoint.ErrNotShort) || trimmed == key {
 			return result, err
 		}
 		other, err := find(snap, trimmed)
