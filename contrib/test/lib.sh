@@ -153,7 +153,7 @@ build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 
 # The commit of the last release.
 # shellcheck disable=SC2034 # for the scripts that source this file
-last_release=78c37ad7
+last_release=ec667fbc
 
 # build_release COMMIT DIR: unpacks a release from the history into a new directory, and builds DIR/muster.
 # Releases up to 0.5.0 pin raft 1.8.0, which the project must not use. So they get raft and go-metrics as in this tree's go.mod.

@@ -6,7 +6,7 @@ packages=${BUILD_DIR:-$tmp/build}/packages
 old_packages=${BUILD_DIR:-$tmp/build}/old-packages
 
 # The commits of the releases that an upgrade must work from.
-releases=(46c727c dd41eac 8318bdb5 d89b4530 c9809584 2cdca254 2f50c71c 961153da b3ee3640 56a92382 78c37ad7)
+releases=(46c727c dd41eac 8318bdb5 d89b4530 c9809584 2cdca254 2f50c71c 961153da b3ee3640 56a92382 78c37ad7 ec667fbc)
 
 # build_packages builds the deb and the rpm of $MUSTER into $packages.
 build_packages() {
