@@ -150,6 +150,10 @@ func (r *Replica) saveAgeLoop() {
 		if now.CurrentAt.After(last.CurrentAt) && r.store.SaveCurrent(now) {
 			last = now
 		}
+
+		if !over {
+			r.lookForMissingFiles() // here, because Close does not wait long for this goroutine
+		}
 	}
 }
 

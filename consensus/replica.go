@@ -64,6 +64,7 @@ type Replica struct {
 	// Shutdown.
 	stop        chan struct{} // closed by Close
 	loops       sync.WaitGroup
+	missing     missingFiles
 	ageLoopDone chan struct{} // closed when saveAgeLoop has returned; nil before Start
 	halting     atomic.Bool
 	halted      chan struct{} // closed when raft has stopped for good

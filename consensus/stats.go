@@ -12,8 +12,8 @@ import (
 )
 
 // Stats returns diagnostics for operators. It has raft's own keys (state, term, commit_index and so on), plus leader,
-// catalog_index, ready and disk_stalled. The keys disk_full and failure are present only with their cause. It is empty
-// before Start.
+// catalog_index, ready and disk_stalled. The keys disk_full, missing_file and failure are present only with their
+// cause. It is empty before Start.
 func (r *Replica) Stats() map[string]string {
 	node := r.raft.Load()
 	if node == nil {
@@ -28,6 +28,9 @@ func (r *Replica) Stats() map[string]string {
 	s[stats.Name(stats.DiskStalled)] = strconv.FormatBool(p == nil && r.watchdog.Stalled())
 	if p != nil {
 		s[stats.Name(stats.DiskFull)] = p.err().Error()
+	}
+	if path := r.missing.path.Load(); path != nil {
+		s[stats.Name(stats.MissingFile)] = *path
 	}
 	if err := r.Err(); err != nil {
 		s[stats.Name(stats.RaftFailure)] = err.Error()

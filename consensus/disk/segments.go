@@ -29,6 +29,9 @@ type segmentFiles struct {
 // Create implements types.SegmentFiler.
 func (f *segmentFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.Filer.Create(info)
+	if isFull(err) {
+		return absentTail{err}, nil
+	}
 	if err != nil {
 		return nil, err
 	}

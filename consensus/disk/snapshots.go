@@ -45,8 +45,11 @@ type Snapshots struct {
 	newest atomic.Pointer[position] // the last entry in the newest snapshot
 }
 
-// position is the index and term of a log entry.
-type position struct{ index, term uint64 }
+// position is the index and term of the last log entry in a snapshot.
+type position struct {
+	index, term uint64
+	snapshotDir string
+}
 
 // snapshotReport is the result of verifying the snapshots at startup.
 type snapshotReport struct {
@@ -68,6 +71,7 @@ func openSnapshots(dir string, log hclog.Logger) (found snapshotReport, err erro
 	if err := s.removeUnfinished(); err != nil {
 		return found, fmt.Errorf("snapshots %s: %w", s.dir, err)
 	}
+	prepareRaftsTest(s.dir)
 	if s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, log); err != nil {
 		return found, fmt.Errorf("snapshots %s: %w", dir, err)
 	}
@@ -90,7 +94,7 @@ func openSnapshots(dir string, log hclog.Logger) (found snapshotReport, err erro
 			found.damaged = append(found.damaged, &Damage{File: filepath.Join(s.dir, id), Index: indexOf(id), Cause: err})
 		} else if found.newest == 0 {
 			found.newest, s.verified = meta.Index, id
-			s.newest.Store(&position{meta.Index, meta.Term})
+			s.newest.Store(&position{meta.Index, meta.Term, filepath.Join(s.dir, id)})
 		}
 	}
 	return found, nil
@@ -217,7 +221,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 			return nil, errors.Join(err, created.Cancel())
 		}
 	}
-	return &sink{created, s, dir, position{index, term}}, nil
+	return &sink{created, s, dir, position{index, term, dir}}, nil
 }
 
 // sink is a snapshot that is being written.

@@ -84,6 +84,14 @@ func (b *Backend) Number(key string) (uint64, error) {
 // BytesAfter returns the total size of the log entries after index.
 func (b *Backend) BytesAfter(index uint64) int64 { return b.sizes().After(index) }
 
+// MissingFile returns what [disk.Log.MissingFile] does, or "" for a log that has no files.
+func (b *Backend) MissingFile() string {
+	if log, ok := b.Log.(*disk.Log); ok {
+		return log.MissingFile()
+	}
+	return ""
+}
+
 // sizer is implemented by logs that embed [disk.Sizes].
 type sizer interface {
 	After(index uint64) int64

@@ -154,7 +154,7 @@ var keptFiles = []keptFile{
 }
 
 // testedElsewhere are files whose damage is tested in their own packages: consensus, consensus/disk, consensus/leader, catalog/pkg/restartstate, catalog/timeline and dns.
-var testedElsewhere = []string{"kept-level.*", "raft/arrival", "raft/committed", "raft/wal/*", "raft/snapshots/*/*", "local/journal-*", "history/events.v1", "signatures"}
+var testedElsewhere = []string{"kept-level.*", "raft/arrival", "raft/committed", "raft/wal/*", "raft/snapshots/*/*", "raft/snapshots/spare", "local/journal-*", "history/events.v1", "signatures"}
 
 // usual is the default reaction to each kind of damage.
 var usual = map[string]string{
