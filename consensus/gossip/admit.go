@@ -14,6 +14,18 @@ import (
 // ErrNameTaken is wrapped by the error of a Join that was refused because a live agent has this agent's name or ID.
 var ErrNameTaken = errors.New("name or id is taken")
 
+// TakenRemedy tells the operator of an agent what to do about [ErrNameTaken].
+func TakenRemedy(isServer bool) string {
+	files := "delete node-id from its data directory"
+	if isServer { // its raft directory is bound to the ID, and would bring it back
+		files = "move node-id and raft out of its data directory"
+	}
+
+	return "if the two agents have the same name, rename one of them. If they have the same id, their hosts are usually " +
+		"clones, or come from a machine image in which the agent had run. " +
+		"Then stop the agent that has never been in the cluster, " + files + ", and start it again"
+}
+
 // ErrOtherDatacenter is wrapped by the error of a Join with an agent of another datacenter. Its text is the middle of
 // that error's.
 var ErrOtherDatacenter = errors.New("is of datacenter")

@@ -156,6 +156,7 @@ func TestACloneThatCannotJoinSaysWhy(t *testing.T) {
 
 		clone := copied.start(t)
 		clone.shows("/v1/health/ready", 503, "another one runs with its name or node id")
+		clone.shows("/v1/health/ready", 503, "delete node-id from its data directory")
 
 		c.kill(original)
 		time.Sleep(time.Minute)

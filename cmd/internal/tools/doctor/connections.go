@@ -12,6 +12,7 @@ import (
 // connectionFacts has the agent's last errors with the others.
 type connectionFacts struct {
 	starved bool // the agent is short of CPU
+	server  bool
 
 	join      stats.Problem
 	feed      stats.Problem
@@ -28,6 +29,7 @@ func checkConnections(_ context.Context, c *agentInfo) []Finding {
 		feed:    withPathCode(info.Problem(stats.FeedError)),
 		badPath: evaluateServerPath(info),
 		starved: info.Flag(stats.Starved),
+		server:  c.self.Config.Server,
 		usesTLS: info.Has(stats.TLSGroup),
 	}
 
@@ -81,13 +83,13 @@ func (f connectionFacts) evaluate() []Finding {
 		return found
 	}
 
-	if f.badPath != nil && f.join.Code != stats.NameTaken { // a join may fail on the same path
+	if f.badPath != nil { // a join may fail on the same path
 		return f.badPath
 	}
 
 	var out []Finding
 	if f.join.Text != "" {
-		if !f.inCluster || f.join.Code == stats.NameTaken {
+		if !f.inCluster {
 			return fail("check that the agents in retry_join run, and that TCP and UDP reach them on port 8301",
 				"it has not joined the others: %s", f.join.Text)
 		}
@@ -119,6 +121,8 @@ func (f connectionFacts) evaluateSettings() []Finding {
 	switch {
 	case mismatchRemedies[mismatch] != "":
 		return fail(mismatchRemedies[mismatch], "it has not joined the others: %s (%s)", mismatch, f.join.Text)
+	case f.join.Code == stats.NameTaken:
+		return fail(gossip.TakenRemedy(f.server), "it has not joined the others: %s", f.join.Text)
 	case f.join.Code == stats.OtherDatacenter:
 		return fail("correct datacenter or retry_join, and restart",
 			"its datacenter is not that of the agents in retry_join (%s)", f.join.Text)

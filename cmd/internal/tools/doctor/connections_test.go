@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -97,5 +98,29 @@ func TestChecksShareTheirQuestions(t *testing.T) {
 	want := []string{"/v1/agent/members", "/v1/operator/autopilot/health", "/v1/status/leader"}
 	if !slices.Equal(agent.asked, want) {
 		t.Errorf("doctor has asked for %v, want %v", agent.asked, want)
+	}
+}
+
+func TestATakenNodeIDGetsItsCure(t *testing.T) {
+	taken := stats.Problem{Text: "name or id is taken", Code: stats.NameTaken}
+
+	for isServer, want := range map[bool]string{false: "delete node-id", true: "move node-id and raft"} {
+		got := connectionFacts{join: taken, server: isServer}.evaluate()
+		if len(got) != 1 || got[0].Level != Fail || !strings.Contains(got[0].Remedy, want) {
+			t.Errorf("server %t: got %v, want the advice to %s", isServer, got, want)
+		}
+	}
+}
+
+func TestDeletedRaftFilesCallForASnapshot(t *testing.T) {
+	info := stats.Values{}
+	if got := new(fakeAgent).run(t, info, "raft"); len(got) > 0 {
+		t.Errorf("with all files: %v", got)
+	}
+
+	info.SetText(stats.MissingFile, "/data/raft/wal/wal-meta.db")
+	got := new(fakeAgent).run(t, info, "raft")
+	if len(got) != 1 || got[0].Level != Fail || !strings.Contains(got[0].Remedy, "muster snapshot save") {
+		t.Errorf("with a missing file: %v", got)
 	}
 }

@@ -143,16 +143,18 @@ func (w *CloneWatch) cloneError(owner place) error {
 		"To run both, %s, and restart this agent. If this host replaces the other, stop that one", owner.name, owner.addr, remedy)
 }
 
-// takenError returns an error while a client finds no server, because gossip refuses its name or ID. A clone ends up there
+// takenError returns an error while an agent finds no server, because gossip refuses its name or ID. A clone ends up there
 // if its saved catalog lacks the original, as after a leave.
+//
+// The error has the whole remedy. Such an agent cannot check a token, so with ACLs, its readiness is all that doctor sees.
 func (n *Node) takenError() error {
-	if n.Config().Server || n.IsServed() || !errors.Is(n.LAN.JoinError(), gossip.ErrNameTaken) {
+	if n.IsServed() || !errors.Is(n.LAN.JoinError(), gossip.ErrNameTaken) {
 		return nil
 	}
 	if met, _ := n.LAN.Met(); met { // the refusal is out of date
 		return nil
 	}
 
-	return errors.New("this agent cannot join, because another one runs with its name or node id. " +
-		"A clone needs its own of both: run `muster doctor` here")
+	return fmt.Errorf("this agent cannot join, because another one runs with its name or node id, as the log shows: %s",
+		gossip.TakenRemedy(n.Config().Server))
 }
