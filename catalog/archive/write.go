@@ -115,9 +115,15 @@ func (t *hashingWriter) text() string { return fmt.Sprintf("%x", t.sum.Sum(nil))
 func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
 	err = atomicfile.ReplaceBy(path, func(w io.Writer) error {
 		var fresh extent
-		if m, fresh, err = readExtent(io.TeeReader(r, w)); err != nil {
+		file := &watchedWriter{w: w}
+		m, fresh, err = readExtent(io.TeeReader(r, file))
+		if file.err != nil { // the verification has taken it for a fault of the snapshot
+			return fmt.Errorf("cannot save %s: %w", path, file.err)
+		}
+		if err != nil {
 			return err
 		}
+
 		kept, err = preserveOld(path, fresh)
 		return err
 	})
@@ -125,6 +131,21 @@ func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
 		return Meta{}, nil, err
 	}
 	return m, kept, nil
+}
+
+// watchedWriter remembers that a write has failed.
+type watchedWriter struct {
+	w   io.Writer
+	err error
+}
+
+// Write implements io.Writer.
+func (w *watchedWriter) Write(b []byte) (int, error) {
+	n, err := w.w.Write(b)
+	if err != nil {
+		w.err = err
+	}
+	return n, err
 }
 
 // Kept is a snapshot that Save did not replace.
