@@ -1,4 +1,5 @@
-# A pull request runs the gate and the stage "race". A push to main runs every stage.
+# A pull request and a push to main run the gate and the stage "race". Every stage runs each night, before a release, and
+# on request. With so many stages, chance alone would often turn a push red.
 # Each stage of .ci/run is a job of its own. A new stage needs no change here.
 name: CI
 
@@ -6,12 +7,17 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '23 2 * * *'
+  workflow_dispatch:
+  workflow_call: # from release.yml
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  # In a release, github.workflow is the caller's name, and the caller's own group would block this one.
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -19,15 +25,20 @@ jobs:
     runs-on: ubuntu-latest
     outputs:
       stages: ${{ steps.list.outputs.stages }}
+      all: ${{ steps.list.outputs.all }}
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
         shell: bash
+        env:
+          # In a release, the event is the push of its tag.
+          ALL: ${{ github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
         run: |
+          echo "all=$ALL" >>"$GITHUB_OUTPUT"
           .ci/run -l |
-            awk -v event="$GITHUB_EVENT_NAME" 'event == "push" || $2 == "gate" || $1 == "race" { print $1 }' |
+            awk -v all="$ALL" 'all == "true" || $2 == "gate" || $1 == "race" { print $1 }' |
             jq -nRr '"stages=\([inputs])"' >>"$GITHUB_OUTPUT"
 
   stage:
@@ -43,7 +54,7 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        exclude: [{stage: systemd}, {stage: automation}, {stage: guides}, {stage: migration}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
+        exclude: [{stage: accidents}, {stage: systemd}, {stage: automation}, {stage: guides}, {stage: migration}, {stage: containers}, {stage: sources}, {stage: bridges}, {stage: pod}] # the job on-runner has them
     env:
       # The stage "test" runs as another user, whose build cache is the last of these.
       GO_CACHES: |
@@ -72,22 +83,24 @@ jobs:
         env:
           STAGE: ${{ matrix.stage }}
       # A repository has 10 GB for caches. So the stages that mostly need the program share the cache of "build".
-      - if: github.event_name == 'push' && contains(fromJSON('["build", "test", "full", "lint", "race"]'), matrix.stage)
+      - if: github.event_name == 'push' && github.ref_type == 'branch' && contains(fromJSON('["build", "test", "full", "lint", "race"]'), matrix.stage)
         uses: actions/cache/save@v5
         with:
           path: ${{ env.GO_CACHES }}
           key: go-${{ matrix.stage }}-${{ github.sha }}
 
   # These stages start containers. With cgroup v2, an engine inside a container cannot give them their cgroups.
+  # The stage accidents needs new loop devices, which do not appear inside a container.
   on-runner:
-    if: github.event_name == 'push' # the gate has none of them
+    needs: list
+    if: needs.list.outputs.all == 'true' # the gate has none of them
     name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
-        stage: [systemd, automation, guides, migration, containers, sources, bridges, pod]
+        stage: [accidents, systemd, automation, guides, migration, containers, sources, bridges, pod]
     steps:
       - uses: actions/checkout@v7
         with:
@@ -108,10 +121,10 @@ jobs:
   # The one check that a protected branch needs to require.
   passed:
     if: always()
-    needs: [stage, on-runner]
+    needs: [list, stage, on-runner]
     runs-on: ubuntu-latest
     steps:
       - run: test "$RESULTS" = "$WANTED"
         env:
-          WANTED: success ${{ github.event_name == 'push' && 'success' || 'skipped' }}
+          WANTED: success ${{ needs.list.outputs.all == 'true' && 'success' || 'skipped' }}
           RESULTS: ${{ needs.stage.result }} ${{ needs.on-runner.result }}

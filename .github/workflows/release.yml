@@ -12,8 +12,14 @@ concurrency:
   group: ${{ github.workflow }}-${{ github.ref }}
 
 jobs:
+  stages:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
+
   # Two machines build the same files, without a cache. Nothing is published unless they agree.
   build:
+    needs: stages
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
