@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -256,5 +257,18 @@ func TestOnlyTheLastAddressMovesABootingAgentAtOnce(t *testing.T) {
 				t.Errorf("the agent moves: %v, want %v", moves, row.moves)
 			}
 		})
+	}
+}
+
+func TestTheBootRecordOfTheFirstReleaseWithOneOpens(t *testing.T) {
+	const writtenBy090 = "crc32c df345e3d\n" + `{"Epoch":"556330253fa3f8ef"}`
+	path := filepath.Join(t.TempDir(), "boot")
+	if err := os.WriteFile(path, []byte(writtenBy090), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	var got bootRecord
+	if err := checkedjson.Read(path, &got); err != nil || got != (bootRecord{Epoch: "556330253fa3f8ef"}) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
