@@ -67,7 +67,7 @@ func (b *hostBench) measureChangingCatalog(ctx context.Context) error {
 		}
 
 		const daily = 24 * 60 * 60 / 1e9 // from bytes a second to GB a day
-		b.table.set("  that client's writes, in GB a day", "<= 1", column, fmt.Sprintf("%.2f", written[client].rate()*daily))
+		b.table.set("  that client's writes, in GB a day", "<= 0.1", column, fmt.Sprintf("%.2f", written[client].rate()*daily))
 		b.table.set("  that client's memory", "", column, fmt.Sprintf("%.0f MiB", groups[column].used.Anon))
 		b.table.set("  the server's writes, in GB a day", "", column, fmt.Sprintf("%.2f", written[server].rate()*daily))
 		b.table.set("  the server's peak memory", "", column, fmt.Sprintf("%d MiB", serverUsage.peak>>10))
