@@ -136,6 +136,9 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 		}
 	}
 	h.dropFounding()
+	if err := h.dropForeignNodeID(grant.Cluster); err != nil {
+		return err
+	}
 	if err := h.data.write(from.file, f.File, 0o600); err != nil {
 		return err
 	}
