@@ -30,6 +30,12 @@ func Types() []string {
 	return []string{"checks", "event", "key", "keyprefix", "nodes", "service", "services"}
 }
 
+// Repeatable reports whether a failed handler may get the same data again. That is safe for the state of the catalog. But
+// a key or an event may be an order, such as a deployment, which an unrelated reload must not repeat.
+func (p *Plan) Repeatable() bool {
+	return slices.Contains([]string{"checks", "nodes", "service", "services"}, p.Type)
+}
+
 // Problem is an error in one field of a plan. Field is the name of Consul's parameter.
 type Problem struct{ Field, Message string }
 

@@ -22,8 +22,11 @@ var ErrHidden = errors.New("ACLs hide everything that is watched")
 type Watch struct {
 	Plan Plan // must be valid
 	Read Reader
-	// Handle is called with the changed data as JSON, and its index. An error ends the watch.
+	// Handle is called with the changed data as JSON, and its index. An error ends the watch, unless LastRun is set.
 	Handle func(ctx context.Context, index uint64, data json.RawMessage) error
+	// LastRun records the errors of Handle, and may be nil. File keeps such an error for the next Run, which begins with
+	// a [LastRun.Repeat].
+	LastRun *LastRun
 	// File stores what the handler saw last. If it is empty, nothing is stored.
 	File string
 	// Damaged is called if File cannot be read. The handler then runs for the current data. It is required if File is
@@ -46,17 +49,18 @@ const (
 
 // Run watches until ctx ends, and then returns nil. It returns earlier with an error of Handle or Failed.
 func (w *Watch) Run(ctx context.Context) error {
-	seen, failures := Seen{}, 0
+	seen := w.restore()
+	last := cmp.Or(w.LastRun, new(LastRun))
+	last.end(seen.Failure)
+	last.Repeat()
+
+	failures := 0
 	backoff := wait.Backoff{Min: firstRetry, Max: lastRetry}
-	if w.File != "" {
-		var err error
-		if seen, err = load(w.File); err != nil {
-			w.Damaged(err)
-			seen = Seen{}
-		}
-	}
 	for ctx.Err() == nil {
-		index, err := w.poll(ctx, &seen)
+		// This precedes the poll, so that no request for a repetition gets lost between the poll and the wait.
+		waiting, stopWaiting := last.interruptible(ctx)
+
+		index, err := w.poll(ctx, &seen, last)
 		hidden := errors.Is(err, ErrHidden)
 		if err == nil || hidden {
 			failures = 0
@@ -64,17 +68,19 @@ func (w *Watch) Run(ctx context.Context) error {
 		}
 
 		if hidden {
-			err = w.awaitAccess(ctx, index)
+			err = w.awaitAccess(waiting, index)
 		} else if err == nil {
-			err = w.await(ctx, index)
+			err = w.await(waiting, index)
 		}
+		interrupted := waiting.Err() != nil
+		stopWaiting()
 
 		switch stopped, isStop := err.(handlerError); {
 		case isStop:
 			return stopped.error
-		case err == nil:
+		case err == nil, interrupted:
 			_ = wait.Sleep(ctx, w.Debounce) // the loop checks ctx
-		case ctx.Err() == nil:
+		default:
 			failures++
 			if err := w.Failed(err, failures); err != nil {
 				return err
@@ -85,11 +91,25 @@ func (w *Watch) Run(ctx context.Context) error {
 	return nil
 }
 
+// restore returns what an earlier watch has stored in File.
+func (w *Watch) restore() Seen {
+	if w.File == "" {
+		return Seen{}
+	}
+
+	seen, err := load(w.File)
+	if err != nil {
+		w.Damaged(err)
+		return Seen{}
+	}
+	return seen
+}
+
 // handlerError is an error of Handle.
 type handlerError struct{ error }
 
-// poll reads once, and calls the handler if anything is new.
-func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) {
+// poll reads once, and calls the handler if anything is new, or if its failed run is to be repeated.
+func (w *Watch) poll(ctx context.Context, seen *Seen, last *LastRun) (index uint64, err error) {
 	body, index, err := w.Read(ctx, w.Plan.Request(), 0)
 	if errors.Is(err, ErrHidden) {
 		return index, cmp.Or(w.startAfresh(seen), err)
@@ -97,6 +117,7 @@ func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) 
 	if err != nil {
 		return 0, err
 	}
+
 	payload, err := w.Plan.payload(body)
 	if err != nil {
 		return 0, err
@@ -105,19 +126,46 @@ func (w *Watch) poll(ctx context.Context, seen *Seen) (index uint64, err error) 
 	if err != nil {
 		return 0, err
 	}
+	if w.Plan.Repeatable() && last.isAskedFor() {
+		data = payload
+	}
+
+	// A new run clears the failure in the file, so that a handler which dies with its agent is not repeated.
+	if data == nil {
+		after.Failure = seen.Failure
+	}
 	if w.File != "" && (data != nil || len(after.Events) != len(seen.Events) || after.Readable != seen.Readable || seen.Index == 0) {
 		if err := after.save(w.File); err != nil {
 			return 0, err // the handler has not run; it will once saving works again
 		}
 	}
 	*seen = after
+
 	if data == nil {
 		return index, nil
 	}
-	if err := w.Handle(ctx, index, data); err != nil {
-		return index, handlerError{err}
+	return index, w.call(ctx, seen, last, data)
+}
+
+// call runs the handler, and records its failure.
+func (w *Watch) call(ctx context.Context, seen *Seen, last *LastRun, data json.RawMessage) error {
+	last.begin()
+	err := w.Handle(ctx, seen.Index, data)
+
+	switch {
+	case err != nil && w.LastRun == nil:
+		return handlerError{err}
+	case err == nil, ctx.Err() != nil: // a handler that was stopped together with its watch has not failed
+		last.end("")
+		return nil
 	}
-	return index, nil
+
+	seen.Failure = err.Error()
+	last.end(seen.Failure)
+	if w.File == "" {
+		return nil
+	}
+	return seen.save(w.File)
 }
 
 // awaitAccess waits while ACLs hide everything. One read is enough, because it also returns if the token's rules change.

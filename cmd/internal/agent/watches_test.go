@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"muster/catalog/pkg/testenv"
@@ -85,4 +86,39 @@ func TestWatchHTTP(t *testing.T) {
 		t.Errorf("after a change %+v", n)
 	}
 	a.logged("watch handler failed", "418 I'm a teapot")
+}
+
+// The agent names a failed handler, and a reload runs it again unless it watches a key.
+func TestReloadRepeatsAFailedHandler(t *testing.T) {
+	var repaired atomic.Bool
+	handled := make(chan string, 10)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !repaired.Load() {
+			w.WriteHeader(http.StatusTeapot)
+			return
+		}
+		handled <- r.URL.Path
+	}))
+	defer srv.Close()
+
+	a := startAgent(t, t.TempDir(), map[string]string{
+		"service.json": watchFile(`"type": "service", "service": "web"`, srv.URL+"/service"),
+		"key.json":     watchFile(`"type": "key", "key": "a"`, srv.URL+"/key"),
+	})
+	failures := func() string {
+		repeatable, final := a.watches.Failures()
+		return fmt.Sprintf("%d repeatable, %d final", len(repeatable), len(final))
+	}
+	testwait.Equal(t, "the failures", "1 repeatable, 1 final", failures)
+	a.shows("/v1/agent/self", 200, `"failed until reload 1":"the handler at `+srv.Listener.Addr().String()+
+		` of the watch of service \"web\" has failed: the response status is 418`)
+
+	repaired.Store(true)
+	if _, err := a.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	if path := testwait.Receive(t, "the repeated run", handled); path != "/service" {
+		t.Errorf("the reload has run the handler %s", path)
+	}
+	testwait.Equal(t, "the failures after the reload", "0 repeatable, 1 final", failures)
 }
