@@ -92,6 +92,12 @@ func TestLock(t *testing.T) {
 	if out, _ := l.run(0, "lock -pass-stdin app cat;_exit_3"); !strings.HasPrefix(out, "fed") {
 		t.Errorf("printed %q", out)
 	}
+	if _, stderr := l.run(0, "lock app exit_3"); !strings.Contains(stderr, "exit code 3. To make muster lock fail too, add -child-exit-code") {
+		t.Errorf("a failing command gives the warning %q", stderr)
+	}
+	if _, stderr := l.run(0, "lock app true"); stderr != "" {
+		t.Errorf("a successful command gives the warning %q", stderr)
+	}
 	l.run(2, "lock -child-exit-code app false")
 	if _, err := l.agent.Key(t.Context(), "app/.lock", client.Query{}); !client.IsNotFound(err) {
 		t.Errorf("the key of a lock that nobody holds is left: %v", err)

@@ -133,10 +133,18 @@ func (s *commandSet) runLocked(c *cli.Context, session *heldSession, l *lock, de
 	switch {
 	case errors.Is(cause, errLockLost), errors.Is(cause, errSessionLost), errors.Is(err, child.ErrExpired):
 		return errLockLost
-	case err == nil && end.Code() != 0 && c.Bool("child-exit-code"):
-		return &console.ChildError{Code: end.Code()}
+	case err != nil, end.Code() == 0:
+		return err
 	}
-	return err
+
+	failure := &console.ChildError{Code: end.Code()}
+	if c.Bool("child-exit-code") {
+		return failure
+	}
+
+	// The exit code is 0, as in Consul. Without this line, cron would tell nobody of the failure.
+	s.Warnf("%v. To make %s lock fail too, add -child-exit-code", failure, s.Name)
+	return nil
 }
 
 // reportStep implements -verbose. Standard output belongs to the command.
