@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"muster/catalog/enrolment"
 	"muster/consensus/gossip"
 )
 
@@ -35,6 +36,28 @@ func TestKeyExceptions(t *testing.T) {
 		got := exceptionsAmong(tc.lan, tc.wan, "dc1", func(node string) bool { return node == "stolen" })
 		if !slices.Equal(got.Revoked, tc.revoked) || !slices.Equal(got.Failed, tc.failed) {
 			t.Errorf("%s: revoked %q and failed %q, want %q and %q", tc.name, got.Revoked, got.Failed, tc.revoked, tc.failed)
+		}
+	}
+}
+
+func TestEnrolledHostsThatMissAKey(t *testing.T) {
+	web := enrolment.Host{Node: "web"}
+
+	for _, tc := range []struct {
+		name   string
+		host   enrolment.Host
+		lan    []gossip.Member
+		absent bool
+	}{
+		{"a host that has left", web, []gossip.Member{{Name: "web", Status: gossip.Left}}, true},
+		{"a host that has not started, or that gossip has forgotten", web, nil, true},
+		{"a live host, however its name is spelt", web, []gossip.Member{{Name: "WEB", Status: gossip.Alive}}, false},
+		{"a failed host is named as a member already", web, []gossip.Member{{Name: "web", Status: gossip.Failed}}, false},
+		{"a revoked host is meant to miss it", enrolment.Host{Node: "web", Revoked: true}, nil, false},
+	} {
+		got := absentHosts([]*enrolment.Host{&tc.host}, tc.lan)
+		if slices.Contains(got, "web") != tc.absent {
+			t.Errorf("%s: got %q, want it named: %t", tc.name, got, tc.absent)
 		}
 	}
 }
