@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -87,7 +88,34 @@ func readEntry(entry json.RawMessage) (key exportedKey, mistake string) {
 	case err != nil:
 		return key, fmt.Sprintf("(key %q): %v", key.Key, err)
 	}
+
+	if field, found := fieldInsteadOfValue(entry); found {
+		return key, fmt.Sprintf(`(key %q) has the unknown field %q and no field "value"; rename it, or add "value": ""`, key.Key, field)
+	}
 	return key, ""
+}
+
+// fieldInsteadOfValue returns an unknown field of an entry that has no field "value". That is probably a misspelt value,
+// and the import would empty the key. Next to a value, unknown fields are harmless, and a dump from ?recurse has several.
+func fieldInsteadOfValue(entry json.RawMessage) (name string, found bool) {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(entry, &fields) // the caller has decoded it as an object
+
+	var unknown []string
+	for name := range fields {
+		switch strings.ToLower(name) {
+		case "value":
+			return "", false
+		case "key", "flags":
+		default:
+			unknown = append(unknown, name)
+		}
+	}
+
+	if len(unknown) == 0 {
+		return "", false
+	}
+	return slices.Min(unknown), true
 }
 
 // placeOf names the line and the column of a byte.

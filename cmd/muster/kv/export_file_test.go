@@ -51,3 +51,21 @@ func TestParseExport(t *testing.T) {
 		})
 	}
 }
+
+func TestAMisspeltValueEmptiesNoKey(t *testing.T) {
+	for _, tt := range []struct{ name, entry, mistake string }{
+		{"val instead of value", `{"key": "a", "val": "dg=="}`, `entry 1 (key "a") has the unknown field "val" and no field "value"`},
+		{"an empty value", `{"key": "a", "value": "", "note": "x"}`, ""},
+		{"a folder in a dump from ?recurse", `{"Key": "a/", "Flags": 0, "Value": null, "LockIndex": 0}`, ""},
+		{"only known fields", `{"Key": "a/", "flags": 1}`, ""},
+	} {
+		keys, err := parseExport([]byte("[" + tt.entry + "]"))
+
+		if tt.mistake == "" && (err != nil || len(keys) != 1) {
+			t.Errorf("%s: got %d keys and the error %v, want the key", tt.name, len(keys), err)
+		}
+		if tt.mistake != "" && (err == nil || !strings.Contains(err.Error(), tt.mistake)) {
+			t.Errorf("%s: got the error %v, want %q", tt.name, err, tt.mistake)
+		}
+	}
+}
