@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/tokenfile"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/migration/adoption"
@@ -106,11 +105,11 @@ func (s *commandSet) consulOfThisHost(c *cli.Context, cfg *config.Config) (*clie
 	}
 	token := s.Env("CONSUL_HTTP_TOKEN")
 	if file := s.Env("CONSUL_HTTP_TOKEN_FILE"); file != "" {
-		text, err := os.ReadFile(file)
+		inFile, err := tokenfile.Read(file)
 		if err != nil {
 			return nil, fmt.Errorf("CONSUL_HTTP_TOKEN_FILE: %w", err)
 		}
-		token = strings.TrimSpace(string(text))
+		token = inFile
 	}
 	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), own), Token: token, TLS: tlsConfig})
 }

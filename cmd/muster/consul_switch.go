@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/tokenfile"
 	"muster/cmd/internal/migration/switchover"
 	"muster/cmd/muster/console"
 )
@@ -138,7 +139,5 @@ func tokenIn(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
-
-	text, err := os.ReadFile(file)
-	return strings.TrimSpace(string(text)), err
+	return tokenfile.Read(file)
 }

@@ -10,10 +10,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"muster/catalog/acl"
 	"muster/catalog/enrolment"
+	"muster/catalog/pkg/decode"
 )
 
 // Ticket is an invitation as its holder has it.
@@ -53,18 +55,51 @@ func (t Ticket) Text() string {
 	return TicketPrefix + base64.RawURLEncoding.EncodeToString(data)
 }
 
-// ParseTicket is the inverse of [Ticket.Text]. It ignores white space. Its errors do not repeat the text.
+// ParseTicket is the inverse of [Ticket.Text]. The ticket may be in quotes, may be wrapped into several lines, and may
+// have other text around it, such as the summary that `muster invite create` prints. The errors do not repeat the text.
 func ParseTicket(text string) (Ticket, error) {
-	text, found := strings.CutPrefix(strings.Join(strings.Fields(text), ""), TicketPrefix)
+	if _, err := decode.AsUTF8([]byte(text)); err != nil {
+		return Ticket{}, fmt.Errorf("the invitation %w", err)
+	}
+
+	// The output of `muster init` begins with the invitation for servers. A host that took the first one would become a
+	// server, with all secrets of the cluster.
+	if n := strings.Count(strings.Join(strings.Fields(text), ""), TicketPrefix); n > 1 {
+		return Ticket{}, fmt.Errorf("this text has %d invitations: keep only the one that is meant for this host", n)
+	}
+
+	_, rest, found := strings.Cut(text, TicketPrefix)
 	if !found {
 		return Ticket{}, errors.New("this is not an invitation: it must start with " + TicketPrefix + ", as `muster invite create` prints it")
 	}
-	var t Ticket
-	data, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || json.Unmarshal(data, &t) != nil || len(t.Servers) == 0 || t.Name == "" || t.Secret == "" || len(t.CA) != 2*sha256.Size {
-		return Ticket{}, errors.New("the invitation is incomplete or damaged: copy the whole line again")
+	if end := strings.IndexAny(rest, quotes); end >= 0 {
+		rest = rest[:end]
 	}
-	return t, nil
+
+	// Only a whole ticket decodes, which tells a wrapped line from the text after the ticket.
+	encoded := ""
+	for word := range strings.FieldsSeq(rest[:min(len(rest), maxTicketBytes)]) {
+		encoded += word
+		if t, ok := decodeTicket(encoded); ok {
+			return t, nil
+		}
+	}
+	return Ticket{}, errors.New("the invitation is incomplete or damaged: copy the whole line again")
+}
+
+const (
+	quotes = "\"'`”’" // those that can end a ticket, also after a chat program has made them typographic
+
+	// maxTicketBytes bounds the search for the end of a damaged ticket. A real one has a few hundred bytes.
+	maxTicketBytes = 16 << 10
+)
+
+func decodeTicket(encoded string) (t Ticket, ok bool) {
+	data, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil || json.Unmarshal(data, &t) != nil {
+		return Ticket{}, false
+	}
+	return t, len(t.Servers) > 0 && t.Name != "" && t.Secret != "" && len(t.CA) == 2*sha256.Size
 }
 
 // Fingerprint returns the SHA-256 of a certificate, in hex.

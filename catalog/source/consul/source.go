@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/tokenfile"
 	"muster/catalog/source"
 	"muster/catalog/state"
 )
@@ -73,11 +73,11 @@ func (c Settings) client() (*client.Client, error) {
 	}
 	token := string(c.Token)
 	if c.TokenFile != "" {
-		text, err := os.ReadFile(c.TokenFile)
+		inFile, err := tokenfile.Read(c.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("consul.token_file: %w", err)
 		}
-		token = strings.TrimSpace(string(text))
+		token = inFile
 	}
 	return client.New(client.Config{Addr: c.Address, TLS: trust, Token: token, MaxConns: MaxConns})
 }

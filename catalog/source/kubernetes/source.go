@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/tokenfile"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/source"
 	"muster/catalog/source/kubernetes/kubeapi"
@@ -294,11 +293,11 @@ func (s *Source) commit(ctx context.Context, ops []command.TxnOp) error {
 
 func (s *Source) apply(ctx context.Context, c command.Command) (command.Result, error) {
 	if file := s.settings.ACLTokenFile; file != "" {
-		secret, err := os.ReadFile(file)
+		secret, err := tokenfile.Read(file)
 		if err != nil {
 			return command.Result{}, fmt.Errorf("kubernetes.acl_token_file: %w", err)
 		}
-		ctx = acl.WithSecret(ctx, strings.TrimSpace(string(secret)))
+		ctx = acl.WithSecret(ctx, secret)
 	}
 	return s.agent.Applier.Apply(ctx, c)
 }

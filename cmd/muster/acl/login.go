@@ -11,6 +11,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/client"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/tokenfile"
 	"muster/cmd/muster/console"
 )
 
@@ -58,7 +59,10 @@ func (s *commandSet) login(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	in.BearerToken = strings.TrimSpace(jwt)
+	in.BearerToken, err = tokenfile.Parse("-bearer-token-file", []byte(jwt))
+	if err != nil {
+		return err
+	}
 	login := func(sink io.Writer) error {
 		token, err := agent.Login(c.Context, in, console.Query(c))
 		if err == nil {

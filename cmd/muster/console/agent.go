@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/tokenfile"
 	"muster/cmd/internal/terminal"
 )
 
@@ -175,11 +176,10 @@ func (con *Console) namedToken(c *cli.Context) (string, error) {
 
 // readToken returns the token in a file. Its errors begin with from.
 func readToken(file, from string) (string, error) {
-	text, err := os.ReadFile(file)
+	token, err := tokenfile.Read(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", from, err)
 	}
-	token := strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, "\r\n") {
 		return "", fmt.Errorf("%s: %s does not hold one line with a token", from, file)
 	}
