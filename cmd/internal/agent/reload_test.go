@@ -43,9 +43,9 @@ func TestReload(t *testing.T) {
 func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	running := a.config().Settings(a.node.ID)
-	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_local_script_checks": true, "node_meta": {"rack": "7"},
+	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
-	const waiting = "datacenter, retry_join, log_json, enable_local_script_checks, " +
+	const waiting = "datacenter, retry_join, log_json, enable_script_checks, " +
 		"leave_on_terminate, skip_leave_on_interrupt"
 	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
 		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
@@ -136,5 +136,51 @@ func TestReloadGivesEachMistakeALineOnRequest(t *testing.T) {
 		if status != 400 || strings.Count(reply, "unknown key") != 2 || strings.Count(reply, "\n") != breaks {
 			t.Errorf("%s: %d %q, want both mistakes in %d lines", path, status, reply, breaks+1)
 		}
+	}
+}
+
+func TestReloadAppliesLocalScriptChecks(t *testing.T) {
+	scripted := func(name string) string {
+		return `{"service": {"name": "` + name + `", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}}`
+	}
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	reload := func(settings, definition string) (string, error) {
+		a.write("settings.json", settings)
+		a.write("script.json", definition)
+		return a.Reload()
+	}
+
+	reply, err := reload(`{"enable_local_script_checks": true}`, scripted("first"))
+	if want := "+1 service, +1 check, enable_local_script_checks"; err != nil || reply != want {
+		t.Fatalf("turning scripts on: %q, %v; want %q", reply, err, want)
+	}
+	a.resolves("the first script runs without a restart", "first.service.consul", "192.0.2.8")
+
+	if code, text := a.call("PUT", "/v1/agent/check/register", `{"Name": "x", "Args": ["true"], "Interval": "1s"}`); code == 200 {
+		t.Errorf("a script is accepted over HTTP: %s", text)
+	}
+
+	if _, err := reload(`{}`, scripted("first")); err == nil || !strings.Contains(err.Error(), "script checks are off") {
+		t.Errorf("turning scripts off while a file has one: %v", err)
+	}
+
+	reply, err = reload(`{"enable_script_checks": true}`, scripted("second"))
+	if err != nil || !strings.Contains(reply, "a restart of the agent is needed for enable_script_checks") {
+		t.Errorf("changing to the wider switch: %q, %v", reply, err)
+	}
+	a.resolves("scripts run until that restart", "second.service.consul", "192.0.2.8")
+
+	if _, err := reload(`{}`, `{}`); err != nil || a.config().RunsScriptsOfFiles() {
+		t.Errorf("turning scripts off together with the last one: %v", err)
+	}
+}
+
+// The record may be older than the agent's start, so each reload warns.
+func TestReloadWarnsOfADoubledDomain(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": `{"dns_records": ["pg CNAME db.service.consul"]}`})
+
+	reply, err := a.Reload()
+	if want := `dns_records[0]: "db.service.consul" has no final dot`; err != nil || !strings.Contains(reply, want) {
+		t.Errorf("the reload says %q, %v; want %q", reply, err, want)
 	}
 }

@@ -99,8 +99,8 @@ type Config struct {
 
 	EnableDebug bool `key:"enable_debug" reload:"no"` // serve /debug/pprof, to this machine only
 
-	EnableScriptChecks      bool `key:"enable_script_checks" reload:"no"`       // allow script checks from any source, including HTTP
-	EnableLocalScriptChecks bool `key:"enable_local_script_checks" reload:"no"` // allow script checks from config files
+	EnableScriptChecks      bool `key:"enable_script_checks" reload:"no"` // allow script checks from any source, including HTTP
+	EnableLocalScriptChecks bool `key:"enable_local_script_checks"`       // allow script checks from config files
 
 	// CheckUpdateInterval is how long a change of only a check's output may wait before it is written to the catalog.
 	// With 0, each change is a raft log entry.
@@ -158,7 +158,7 @@ type Config struct {
 	PendingRestart []string
 	// Warnings are one-line messages for the operator that do not prevent a start.
 	Warnings []string
-	// NotInDNS are those of the Warnings that name a service which DNS lacks.
+	// NotInDNS are those of the Warnings that name a service or a record which DNS lacks.
 	NotInDNS []string
 	// Overridden are those of the Warnings that name a value which [EnrolmentFile] overrides.
 	Overridden []string
@@ -240,6 +240,9 @@ func DevConfig() Config {
 	return c
 }
 
+// RunsScriptsOfFiles reports whether the script checks and handlers in config files may run.
+func (c *Config) RunsScriptsOfFiles() bool { return c.EnableScriptChecks || c.EnableLocalScriptChecks }
+
 // KeepFixed copies the values of non-reloadable keys from running to next. It returns the keys that differed, and so
 // need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
@@ -248,6 +251,12 @@ func KeepFixed(running, next *Config) (waiting []string) {
 	next.AddrChoice = running.AddrChoice
 	if running.Origin != nil && next.Origin != nil {
 		next.Origin.started = running.startedWith()
+	}
+
+	// Files may replace enable_local_script_checks by enable_script_checks, which takes effect only after a restart.
+	// Their scripts must go on running until then.
+	if running.EnableLocalScriptChecks && !running.EnableScriptChecks && next.EnableScriptChecks {
+		next.EnableLocalScriptChecks = true
 	}
 
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
