@@ -95,7 +95,7 @@ func NewAdmission(h Host, services []string, newID func() string) *Admission {
 	about := h.Description()
 	return &Admission{
 		Host:   h,
-		Policy: acl.Policy{ID: h.Policy, Name: "host-" + h.Policy, Description: about, Rules: rules.String()},
+		Policy: acl.Policy{ID: h.Policy, Name: policyPrefix + h.Policy, Description: about, Rules: rules.String()},
 		Token: acl.Token{
 			AccessorID: h.Token, SecretID: newID(), Description: about, CreateTime: h.Enrolled,
 			Grants: acl.Grants{Policies: []acl.Link{{ID: h.Policy}}},

@@ -181,6 +181,10 @@ func TestTheServicesOfALastHolder(t *testing.T) {
 			c.apply(&command.ChangeACL{Change: acl.Change{SetPolicy: &policy, Update: true}})
 		}
 	}
+	allowCache := func(c *cluster) {
+		policy, _ := c.state.Snapshot().ACL().Policy(LastHolder(c.state.Snapshot(), "web1").Policy)
+		setRules(must(enrolment.AllowServices(policy.Rules, []string{"cache"})))(c)
+	}
 	type steps = []func(*cluster)
 	limit := []string{"db", "web"}
 	for _, row := range []struct {
@@ -200,6 +204,8 @@ func TestTheServicesOfALastHolder(t *testing.T) {
 		{"revoked long ago", "web1", limit, steps{revoke, forgetInvitation}, limit, true},
 		{"revoked long ago without a limit", "web1", nil, steps{revoke, forgetInvitation}, nil, true},
 		{"revoked with an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`), revoke}, []string{"web"}, true},
+		{"a service that was allowed later", "web1", []string{"web"}, steps{allowCache}, []string{"web", "cache"}, true},
+		{"revoked after that", "web1", []string{"web"}, steps{allowCache, revoke}, []string{"web", "cache"}, true},
 		{"an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`)}, []string{"web"}, true},
 		{"an operator's prefix", "web1", nil, steps{setRules(`service_prefix "web" { policy = "write" }`)}, nil, false},
 	} {

@@ -4,10 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/acl/needs"
+	"muster/catalog/enrolment"
+	"muster/catalog/state"
+	"muster/cmd/internal/terminal"
 )
 
 // This file finds the parts of the configuration that ACLs keep from doing anything.
@@ -107,7 +112,7 @@ func (a *Agent) refusedService(node string, s *catalog.ServiceDefinition) string
 
 	var advice string
 	if a.enforcer.DeniesService(snap, secret, s.Name) {
-		advice += ". Give it a token that may write it; an enrolled host's own token writes only the services of its invitation"
+		advice += ". " + a.howToAllow(snap, secret, node, s.Name)
 	}
 	if lockRules != "" {
 		advice += ". To follow a lock, it needs a token that also has these rules: " + lockRules
@@ -121,4 +126,27 @@ func (a *Agent) refusedService(node string, s *catalog.ServiceDefinition) string
 		effect = fmt.Sprintf("DNS keeps service %q as it was last registered", s.Name)
 	}
 	return effect + ", because ACLs refuse its registration" + advice
+}
+
+// howToAllow returns the remedy for a service that a token may not write.
+func (a *Agent) howToAllow(snap *state.Snapshot, secret, node, service string) string {
+	if catalog.ValidServiceName(service) != nil || !a.isHostToken(snap.ACL(), secret, node) {
+		return "Give it a token that may write it"
+	}
+	return fmt.Sprintf("To let this host register it, run `muster host allow %s -service %s` with the management token",
+		terminal.ShellWord(node), terminal.ShellWord(service))
+}
+
+// isHostToken reports whether a secret is that of the valid token which this host got when it enrolled.
+func (a *Agent) isHostToken(tables acl.Tables, secret, node string) bool {
+	who, err := a.enforcer.Resolver.Resolve(tables, secret, time.Now())
+	if err != nil || secret != a.ownTokens().ForAgent() {
+		return false
+	}
+
+	token, _ := tables.Token(who.AccessorID) // an unknown token has no policies
+	return slices.ContainsFunc(token.Policies, func(link acl.Link) bool {
+		policy, exists := tables.Policy(link.ID)
+		return exists && enrolment.IsPolicyOf(node, policy)
+	})
 }

@@ -194,3 +194,29 @@ func TestWatchLosesItsRules(t *testing.T) {
 	a.mustPut(as(rootToken, "/v1/catalog/deregister"), `{"Node": "far"}`)
 	expect("after the last instance has gone", "[]")
 }
+
+func TestReloadNamesTheCommandThatAllowsAService(t *testing.T) {
+	const (
+		command = "run `muster host allow s1 -service db` with the management token"
+		other   = "Give it a token that may write it"
+	)
+
+	inVirtualTime(t, func(t *virtualT) {
+		a := setup{name: "s1", files: hostTokenFiles("")}.start(t)
+		a.makeHostTokens()
+
+		for _, tt := range []struct{ name, policy, service, want string }{
+			{"the host's own token", "enrolled host s1", `"name": "db"`, command},
+			{"a token of the service", "enrolled host s1", `"name": "db", "token": "` + webToken + `"`, other},
+			{"an agent token that an operator has made", "all agents", `"name": "db"`, other},
+		} {
+			a.mustPut(as(rootToken, "/v1/acl/policy/"+agentsPolicy),
+				fmt.Sprintf(`{"Name": "agents", "Description": %q, "Rules": %q}`, tt.policy, `node "s1" { policy = "write" }`))
+			a.write("case.json", `{"service": {`+tt.service+`}}`)
+
+			if reply, err := a.Reload(); err != nil || !strings.Contains(reply, tt.want) {
+				t.Errorf("%s: the reload says %q, %v; want %q", tt.name, reply, err, tt.want)
+			}
+		}
+	})
+}

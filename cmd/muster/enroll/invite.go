@@ -149,8 +149,9 @@ func (s *commandSet) revokeInvitation(c *cli.Context, agent *client.Client, id s
 func (s *commandSet) hostCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "host",
-		Usage: "list and revoke enrolled hosts",
+		Usage: "manage enrolled hosts",
 		Subcommands: []*cli.Command{
+			s.allowCommand(),
 			{Name: "list", Usage: "list the enrolled hosts", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listHosts)},
 			{
 				Name: "revoke", Usage: "revoke a host's certificate and token, and remove its node", ArgsUsage: "NODE",
