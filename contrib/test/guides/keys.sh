@@ -74,19 +74,28 @@ await_match 30 'the history names the token' '*app/color*by token app *' call mu
 
 open_page reference/definitions.md
 # The unit's sandbox lets a handler write to /var/log.
-on web1 install -m 644 -o muster /dev/null /var/log/upstreams
-printf '#!/bin/sh\njq -c "map(.Node.Node)" >>/var/log/upstreams\n' | on web1 install /dev/stdin /usr/local/bin/write-upstreams
-upstreams() { on web1 tail -n 1 /var/log/upstreams; }
+on web1 install -m 644 -o muster /dev/null /var/log/instances
+instances() { on web1 tail -n 1 /var/log/instances; }
 
-fill write-upstreams watches app.token
-on web1 systemctl restart muster
-is '[]' upstreams # the instance has been down since start.md
+# The reader has not written the handler yet.
+fill log-instances watches app.token
+reload_quietly
+await_match 30 'doctor names the handler' '*log-instances of the watch of service "web" has failed*' on web1 muster doctor
+
+on web1 install /dev/stdin /usr/local/bin/log-instances <<'SCRIPT'
+#!/bin/sh
+jq -c 'map(select(all(.Checks[]; .Status == "passing")).Node.Node)' >>/var/log/instances
+SCRIPT
+reload_quietly
+is '[]' instances # the instance has been down since start.md
+is null json .watches on web1 muster info
+
 on web1 systemd-run -q -u site python3 -m http.server 8080 -d /root/site
-is '["web1"]' upstreams
+is '["web1"]' instances
 on web1 systemctl stop site handler
-is '[]' upstreams
+is '[]' instances
 on web1 rm /etc/muster.d/watches.json
-on web1 systemctl restart muster
+reload_quietly
 
 open_page use/primaries.md
 run web1 /etc/muster.d/db.json

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/../lib.sh"
 setup "$@"
 parts=("${@:2}")
-[ ${#parts[@]} -gt 0 ] || parts=(keys web databases tools boot)
+[ ${#parts[@]} -gt 0 ] || parts=(keys web traffic databases tools boot)
 isolate -m -- "$MUSTER" "${parts[@]}" || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"

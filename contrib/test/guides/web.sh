@@ -32,8 +32,12 @@ on web1 cat /etc/ssl/shop-ca.pem | on server1 tee /root/shop-ca.pem >/dev/null
 is 200 status_of --cacert /root/shop-ca.pem https://shop.service.consul:8443
 exits 60 fetch --cacert /root/shop-ca.pem https://shop.service.dc1.consul:8443
 
-save web1 json enable_local_script_checks /etc/muster.d/scripts.json
-on web1 systemctl restart muster
+define web1 enable_local_script_checks scripts
+printf '#!/bin/sh\n' | on web1 install /dev/stdin /usr/local/bin/check-uploads
+define web1 check-uploads uploads
+is "$(address_of web1)" lookup uploads
+on web1 rm /etc/muster.d/uploads.json
+on web1 muster reload
 
 open_page use/proxies.md
 nginx=$(address_of server2)
