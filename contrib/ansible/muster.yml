@@ -76,3 +76,4 @@
     # A revoked host reloads without an error, but its services are not in DNS.
     - ansible.builtin.import_tasks: tasks/ready.yml
     - ansible.builtin.import_tasks: tasks/resolver.yml
+    - ansible.builtin.import_tasks: tasks/registered.yml

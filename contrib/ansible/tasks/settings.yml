@@ -54,18 +54,25 @@
 
     # With a wrong token the agent is ready, but DNS refuses every name.
     - name: Ask for the state of its tokens
-      ansible.builtin.command: muster doctor -format json
-      register: muster_doctor
-      failed_when: muster_doctor.stdout == ''
+      ansible.builtin.command: muster info -format json
+      register: muster_info
       changed_when: false
 
     - name: Require tokens that work
       vars:
-        findings: "{{ muster_doctor.stdout | from_json | selectattr('Check', 'eq', 'tokens') | map(attribute='Text') }}"
-        unusable: "{{ findings | select('search', 'cannot be used') | join('; ') }}"
+        acl: "{{ (muster_info.stdout | from_json).acl | default({}) }}" # missing while ACLs are off
+        consequences:
+          dns: DNS refuses names
+          agent: the agent cannot keep its own node in the catalog
+          default: HTTP requests without a token are refused
+          config_file_service_registration: services in config files are not registered
+        unusable: >-
+          {% for token in consequences if token ~ '_error' in acl %}
+          {{ consequences[token] }}, because the agent cannot use its {{ token }} token: {{ acl[token ~ '_error'] }}.
+          {% endfor %}
       ansible.builtin.fail:
-        msg: "{{ unusable }}"
-      when: unusable != ''
+        msg: "{{ unusable | trim }}"
+      when: unusable | trim != ''
 
     - name: Forget the former files
       ansible.builtin.file:

@@ -29,8 +29,8 @@ build_packages
 build_old_packages
 wait $image || fail 'the image'
 
-# The part cloud_init uses the cluster of the part before it.
-for part in ${PARTS:-rebuild upgrade cloud_init settings}; do
+# The parts cloud_init and limited use the cluster of the part before them.
+for part in ${PARTS:-rebuild upgrade cloud_init settings limited}; do
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/automation/$part.sh"
 done
