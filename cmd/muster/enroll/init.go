@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -15,6 +14,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/timesync"
+	"muster/catalog/pkg/tokenfile"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 	"muster/consensus/certs"
@@ -159,7 +159,8 @@ func (h *host) dropFounding() {
 // managementToken returns the one on this host, or "".
 func (h *host) managementToken() string {
 	text, _ := h.conf.ReadFile(console.ManagementTokenFile)
-	return strings.TrimSpace(string(text))
+	token, _ := tokenfile.Parse(console.ManagementTokenFile, text) // commands that need the token report the error
+	return token
 }
 
 // nextSteps is read by scripts. They find an invitation by its order, its line number, or the line above it.
