@@ -212,7 +212,7 @@ func TestOnlyWhatMayRecoverHasTheGuard(t *testing.T) {
 	settings := Settings{Namespaces: map[string][]string{"shop": {"web"}}}
 	machines := map[string]machine{"n1": machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: InternalIP, address: 172.16.0.1}]}"))}
 	for target, spec := range map[string]string{"10.0.0.1": "{}", "n1": "{type: NodePort}", "192.0.2.9": "{externalIPs: [192.0.2.9]}"} {
-		for conditions, want := range map[string]bool{"{}": true, "{ready: false}": true, "{terminating: true}": false} {
+		for conditions, want := range map[string]bool{"{}": true, "{ready: false}": true, "{terminating: true, serving: false}": false} {
 			s := settings.translate(objects{
 				parse[*kubeapi.Service](t, "{metadata: {namespace: shop, name: web}, spec: "+spec+"}"),
 				parse[[]*kubeapi.EndpointSlice](t, "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1, conditions: "+conditions+"}]}]"),
@@ -221,6 +221,44 @@ func TestOnlyWhatMayRecoverHasTheGuard(t *testing.T) {
 			if i, _ := s.rows("shop/web/"+target, new(catalog.Guard)); (i.Guard != nil) != want {
 				t.Errorf("%s with %s has the guard %v", target, conditions, i.Guard)
 			}
+		}
+	}
+}
+
+func TestATerminatingPodKeepsOnlyAddressesThatLeadToAllPods(t *testing.T) {
+	const (
+		serving  = "{ready: false, serving: true, terminating: true}"
+		stopped  = "{ready: false, serving: false, terminating: true}"
+		unsaid   = "{ready: false, terminating: true}"
+		balancer = "spec: {type: LoadBalancer}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}"
+	)
+	settings := Settings{Namespaces: map[string][]string{"shop": {"web"}}}
+	node := parse[*kubeapi.Node](t, "status: {addresses: [{type: InternalIP, address: 172.16.0.1}]}")
+
+	for _, row := range []struct {
+		name, service, conditions, target string
+		stays                             bool
+	}{
+		{"a load balancer stays while the pod serves", balancer, serving, "192.0.2.1", true},
+		{"a load balancer leaves when the pod has stopped", balancer, stopped, "192.0.2.1", false},
+		{"a missing condition means serving, as for kube-proxy", balancer, unsaid, "192.0.2.1", true},
+		{"an external IP stays", "spec: {externalIPs: [192.0.2.9]}", serving, "192.0.2.9", true},
+		{"the pod itself leaves", "spec: {}", serving, "10.0.0.1", false},
+		{"a node port leaves", "spec: {type: NodePort}", serving, "n1", false},
+	} {
+		slice := "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1, conditions: " + row.conditions + "}]}]"
+		s := settings.translate(objects{
+			parse[*kubeapi.Service](t, "{metadata: {namespace: shop, name: web}, "+row.service+"}"),
+			parse[[]*kubeapi.EndpointSlice](t, slice),
+			map[string]machine{"n1": machineOf(node)},
+		})
+
+		instance, check := s.rows("shop/web/"+row.target, new(catalog.Guard))
+		if passes := check.Status == catalog.Passing; passes != row.stays {
+			t.Errorf("%s: its check is %s", row.name, check.Status)
+		}
+		if !row.stays && instance.Guard != nil {
+			t.Errorf("%s: a guard could keep it in DNS", row.name)
 		}
 	}
 }
