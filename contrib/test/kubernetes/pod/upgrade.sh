@@ -1,0 +1,28 @@
+# shellcheck shell=bash disable=SC2154 # a part of ../pod.sh
+# The new manifest is applied over that of an earlier release.
+
+step "the manifest of $old_version"
+kubectl delete -f "$desk/agents.yaml" --cascade=foreground
+kubectl cordon n1 # with only two nodes, a new agent has to wait for the ports of an old one
+cp "$tmp/old-tree/contrib/kubernetes/agents.yaml" "$desk/old.yaml"
+use_image "$old_version" old.yaml
+kubectl apply -f "$desk/old.yaml"
+await_pods muster muster
+await_callers
+
+step "the new manifest over it, still with the image of $old_version"
+use_image "$old_version" agents.yaml
+without_loss apply_agents
+kubectl -n muster get events | has_no Preempted
+pod_is_sound
+
+step 'what is left to delete'
+objects_in() { kubectl get -f "$desk/$1" -o name | sort; }
+left_over() { comm -23 <(objects_in old.yaml) <(objects_in agents.yaml); }
+is configmap/muster left_over
+kubectl -n muster delete configmap muster
+
+step 'the new image'
+use_image new agents.yaml
+without_loss apply_agents
+kubectl uncordon n1
