@@ -12,7 +12,7 @@ spec:
   restartPolicy: Never
   containers:
     - name: reports
-      image: registry.example.com/muster:0.9.0 # EDIT: your build of contrib/cluster/Dockerfile
+      image: registry.example.com/muster:0.10.0 # EDIT: your build of contrib/cluster/Dockerfile
       command:
         - sh
         - -ec
