@@ -59,28 +59,34 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 	if cfg.AdoptConsul == "" {
 		return console.Usagef(c, "-dry-run needs -adopt-consul DIR. To check only the configuration, use muster validate")
 	}
-	consul, err := s.consulOfThisHost(c, &cfg)
+	agents, err := s.agentsOfThisHost(c, &cfg)
+	defer agents.Close()
 	if err != nil {
 		return err
 	}
-	defer consul.Close()
 
 	user, err := config.UserOf(cfg.DataDir)
 	if err != nil {
 		s.Warnf("%v. To see whether that user can read them, run the dry run as that user", err)
 	}
-	r, err := adoption.Rehearse(c.Context, &cfg, from.Load, user, consul)
+	r, err := adoption.Rehearse(c.Context, &cfg, from.Load, user, agents)
 	if r == nil {
 		return err
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(warning.Text))
 	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(s.Stderr, "Note: %s\n", note)
+	}
 	for _, loss := range r.Losses {
 		fmt.Fprintln(s.Stdout, terminal.Printable(loss.Text))
 	}
 	if err != nil {
 		return err
+	}
+	if r.Settings != nil {
+		fmt.Fprintf(s.Stdout, "These settings give muster Consul's ports:\n%s", r.Settings)
 	}
 	fmt.Fprintf(s.Stdout, "Dry run: the agent would have %s and %s. Losses: %d\n",
 		terminal.Count(len(r.Store.Instances()), "service"), terminal.Count(len(r.Store.Checks()), "check"), len(r.Losses))
@@ -90,19 +96,56 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 	return nil
 }
 
+// agentsOfThisHost returns clients for Consul's agent, and for the muster agent that may run on the spare ports. The
+// latter gets no token, because any user could be listening there.
+func (s *commandSet) agentsOfThisHost(c *cli.Context, cfg *config.Config) (agents adoption.Agents, err error) {
+	agents.Consul, err = s.consulOfThisHost(c, cfg)
+	if err != nil {
+		return agents, err
+	}
+
+	tlsConfig, err := s.TLS(c)
+	if err != nil {
+		return agents, err
+	}
+	agents.ConsulWithoutToken, err = client.New(client.Config{Addr: agents.Consul.Addr(), TLS: tlsConfig})
+	if err != nil || ownHTTPAddr(cfg) == "" {
+		return agents, err
+	}
+
+	muster, err := client.New(client.Config{Addr: ownHTTPAddr(cfg)})
+	if err != nil {
+		return agents, err
+	}
+
+	// The configuration may already have Consul's port.
+	if muster.Addr() != agents.Consul.Addr() && requireMuster(c.Context, muster) == nil {
+		agents.MusterWithoutToken = muster
+	} else {
+		muster.Close()
+	}
+	return agents, nil
+}
+
+// ownHTTPAddr returns an address at which an agent with this configuration serves plain HTTP, or "".
+func ownHTTPAddr(cfg *config.Config) string {
+	listen := cfg.HTTPListen()
+	if len(listen) == 0 {
+		return ""
+	}
+
+	if at, err := netip.ParseAddrPort(listen[0]); err == nil {
+		return localAddr(at).String()
+	}
+	return listen[0]
+}
+
 // consulOfThisHost returns a client for the agent that Consul's variables name. By default that is the one whose HTTP
 // address cfg takes over.
 func (s *commandSet) consulOfThisHost(c *cli.Context, cfg *config.Config) (*client.Client, error) {
 	tlsConfig, err := s.TLS(c)
 	if err != nil {
 		return nil, err
-	}
-	var own string
-	if listen := cfg.HTTPListen(); len(listen) > 0 {
-		own = listen[0]
-	}
-	if at, err := netip.ParseAddrPort(own); err == nil {
-		own = localAddr(at).String()
 	}
 	token := s.Env("CONSUL_HTTP_TOKEN")
 	if file := s.Env("CONSUL_HTTP_TOKEN_FILE"); file != "" {
@@ -112,5 +155,5 @@ func (s *commandSet) consulOfThisHost(c *cli.Context, cfg *config.Config) (*clie
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), own), Token: token, TLS: tlsConfig})
+	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), ownHTTPAddr(cfg)), Token: token, TLS: tlsConfig})
 }

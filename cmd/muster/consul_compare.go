@@ -18,6 +18,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/source/consul"
+	"muster/cmd/internal/migration/adoption"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 	dnsclient "muster/dns/client"
@@ -27,11 +28,12 @@ func (s *commandSet) consulCompareCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "compare",
 		Usage: "print what clients would see differently in muster and in Consul",
-		Description: "Compares services with their health and tags, keys, prepared queries, Consul's ACLs, and DNS answers over TCP.\n" +
+		Description: "Compares services with their health and tags, keys, prepared queries, Consul's ACLs, the datacenters,\n" +
+			"and DNS answers over TCP.\n" +
 			"The exit code is 0 when all is the same, 1 when something differs.",
 		Flags: consulFlags(
 			&cli.StringFlag{Name: "prefix", Usage: "compare keys that begin with `PREFIX`", DefaultText: "all"},
-			&cli.StringFlag{Name: "skip", Usage: "leave out `PARTS`, separated by commas: nodes, queries, acls"},
+			&cli.StringFlag{Name: "skip", Usage: "leave out `PARTS`, separated by commas: nodes, queries, acls, datacenters"},
 			&cli.StringFlag{Name: "node", Usage: "compare only what the two agents of the node `NAME` have registered themselves"},
 			&cli.StringFlag{Name: "consul-datacenter", Usage: "`NAME` of Consul's datacenter", DefaultText: "that of its agent"},
 			console.FormatFlag(),
@@ -46,8 +48,8 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 	}
 	skip := strings.FieldsFunc(c.String("skip"), func(r rune) bool { return r == ',' })
 	for _, part := range skip {
-		if !slices.Contains([]string{"nodes", "queries", "acls"}, part) {
-			return console.Usagef(c, "-skip %q is not one of nodes, queries, acls", part)
+		if !slices.Contains([]string{"nodes", "queries", "acls", "datacenters"}, part) {
+			return console.Usagef(c, "-skip %q is not one of nodes, queries, acls, datacenters", part)
 		}
 	}
 	muster, err := s.muster(c)
@@ -71,7 +73,7 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 		out, err = compareAgents(c.Context, theirs, ours, node)
 		compared = "the services of both agents on " + terminal.Printable(node)
 	} else {
-		out, compared, err = s.compareAll(c.Context, theirs, ours, c.String("prefix"), skip)
+		out, compared, err = s.compareAll(c, theirs, ours, skip)
 	}
 	if err != nil {
 		return err
@@ -114,7 +116,8 @@ func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) 
 }
 
 // compareAll returns the differences, and says what it has compared.
-func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, prefix string, skip []string) ([]consul.Difference, string, error) {
+func (s *commandSet) compareAll(c *cli.Context, theirs, ours *compareSide, skip []string) ([]consul.Difference, string, error) {
+	ctx, prefix := c.Context, c.String("prefix")
 	for _, side := range []*compareSide{theirs, ours} {
 		if err := side.read(ctx, prefix); err != nil {
 			return nil, "", fmt.Errorf("%s: %w", side.api.Addr(), err)
@@ -143,6 +146,19 @@ func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, 
 			return nil, "", fmt.Errorf("%s: %w", part, err)
 		}
 	}
+
+	acls, err := s.compareACLs(c, theirs, ours)
+	if err != nil {
+		return nil, "", err
+	}
+	var datacenters []consul.Difference
+	if !slices.Contains(skip, "datacenters") {
+		datacenters, err = compareDatacenters(ctx, theirs, ours)
+		if err != nil {
+			return nil, "", err
+		}
+	}
+
 	names := append(consul.ServiceNames(slices.Concat(theirs.hosts, ours.hosts)), theirs.queryNames...)
 	if !slices.Contains(skip, "nodes") {
 		names = append(names, consul.NodeNames(theirs.hosts, ours.hosts)...)
@@ -162,9 +178,43 @@ func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, 
 		consul.CompareServices(theirs.hosts, ours.hosts),
 		owners.CompareKeys(theirs.keys, ours.keys),
 		consul.Compare("query ", theirs.queries, ours.queries),
-		consul.CompareACLs(theirs.acls, ours.acls),
+		acls,
+		datacenters,
 		consul.Compare("dns ", answers[0], answers[1]),
 	), fmt.Sprintf("%s, DNS answers to %d names", compared, len(names)), nil
+}
+
+// compareACLs counts a muster that allows everything without a token as equal to a Consul without ACLs. A cluster from
+// `muster init` always has ACLs, because its hosts' tokens need them.
+func (s *commandSet) compareACLs(c *cli.Context, theirs, ours *compareSide) ([]consul.Difference, error) {
+	differences := consul.CompareACLs(theirs.acls, ours.acls)
+	if theirs.acls != nil || ours.acls == nil {
+		return differences, nil
+	}
+
+	tlsConfig, err := s.TLS(c)
+	if err != nil {
+		return nil, err
+	}
+	withoutToken, err := client.New(client.Config{Addr: ours.api.Addr(), TLS: tlsConfig})
+	if err != nil {
+		return nil, err
+	}
+	defer withoutToken.Close()
+
+	_, allowsAll, err := adoption.AllowedWithoutToken(c.Context, withoutToken)
+	if allowsAll {
+		return nil, nil
+	}
+	return differences, err
+}
+
+func compareDatacenters(ctx context.Context, theirs, ours *compareSide) (out []consul.Difference, err error) {
+	missing, err := adoption.MissingDatacenters(ctx, theirs.api.In(""), ours.api, cmp.Or(theirs.datacenter, theirs.agentsDatacenter))
+	for _, name := range missing {
+		out = append(out, consul.Difference{What: "datacenter " + name, Consul: "known", Muster: "-"})
+	}
+	return out, err
 }
 
 func printDifferences(w io.Writer, all []consul.Difference, compared string) {
@@ -196,6 +246,8 @@ type compareSide struct {
 	acls       map[string]string
 	dns        string // host:port
 	domain     string // with the datacenter, if there is one
+
+	agentsDatacenter string
 }
 
 func (s *compareSide) readHosts(ctx context.Context) (err error) {
@@ -233,13 +285,14 @@ func (s *compareSide) dropPart(part string) {
 	}
 }
 
-// findDNS asks the agent for its DNS address and domain.
+// findDNS asks the agent for its DNS address, its domain and its datacenter.
 func (s *compareSide) findDNS(ctx context.Context) error {
 	answer, err := s.api.In("").Raw(ctx, "/v1/agent/self", nil, 1<<20)
 	if err != nil {
 		return err
 	}
 	var self struct {
+		Config      struct{ Datacenter string }
 		DebugConfig struct {
 			DNSAddrs  []string
 			DNSDomain string
@@ -248,6 +301,7 @@ func (s *compareSide) findDNS(ctx context.Context) error {
 	if err := json.Unmarshal(answer.Body, &self); err != nil {
 		return fmt.Errorf("the agent does not say where its DNS is: %w", err)
 	}
+	s.agentsDatacenter = self.Config.Datacenter
 	s.domain = strings.TrimPrefix(s.datacenter+"."+strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")+".", ".")
 	for _, at := range self.DebugConfig.DNSAddrs {
 		if address, is := strings.CutPrefix(at, "tcp://"); is {

@@ -32,7 +32,7 @@ func TestLostSettings(t *testing.T) {
 		{`{"HTTPAddrs": ["tcp://127.0.0.1:8500", "tcp://10.0.0.1:8500"]}`, "HTTP on 10.0.0.1, but", `client_addr = "0.0.0.0"`},
 		{`{"HTTPAddrs": ["tcp://[::1]:8500"]}`, "HTTP on ::1, but", `client_addr = "::"`},
 		{`{"HTTPAddrs": ["unix:///run/c.sock"]}`, "HTTP on unix:///run/c.sock", `addresses { http = "unix:///run/c.sock" }`},
-		{consul: `{"HTTPSAddrs": ["tcp://127.0.0.1:8501"]}`, warning: "set ports.https"},
+		{consul: `{"HTTPSAddrs": ["tcp://127.0.0.1:8501"]}`, warning: "set ports.https to a spare port"},
 		{`{"DNSPort": 53}`, "ports.dns is 53", `ports { dns = 53 }`},
 		{`{"HTTPPort": 80}`, "ports.http is 80", `ports { http = 80 }`},
 
@@ -42,6 +42,8 @@ func TestLostSettings(t *testing.T) {
 		{`{"DNSAltDomain": "corp"}`, `alt_domain is "corp"`, `alt_domain = "corp."`},
 		{`{"NodeMeta": {"rack": "a"}}`, `node_meta has rack = "a"`, `node_meta { rack = "a" }`},
 		{`{"Watches": [{}]}`, "watches is 1", `enable_local_script_checks = true, watches = [{type = "nodes", args = ["true"]}]`},
+
+		{consul: `{"Watches": [{}]}`, warning: "until you set enable_local_script_checks"},
 
 		{`{"DNSRecursors": ["10.0.0.2"]}`, "recursors", `recursors = ["10.0.0.3"]`},
 		{`{"DNSOnlyPassing": true}`, "only_passing", `dns_config { only_passing = true }`},

@@ -11,7 +11,6 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/terminal"
 )
 
 // Apply replaces Consul's agent if the plan finds no problem. Consul runs again if anything is worse afterwards.
@@ -149,7 +148,6 @@ func (s *Switch) finish(ctx context.Context, rec *record) error {
 	}
 
 	s.say("muster has taken Consul's place. From now on, this host's service files belong in %s.", config.PackageConfigDir)
-	s.say("Once Consul's servers show this host as failed, remove it there: consul force-leave %s", terminal.ShellWord(rec.Before.Node))
 	return nil
 }
 

@@ -17,7 +17,7 @@ func TestApplyAndUndo(t *testing.T) {
 		h.registerWithMuster("own")
 		before := h.files()
 
-		wantText(t, h.succeeds(applyCommand), "consul force-leave h1")
+		wantText(t, h.succeeds(applyCommand), "muster has taken Consul's place")
 		info, err := os.Stat(h.path("/etc/muster.d/consul-web.hcl"))
 		if err != nil || info.Mode() != 0o640 {
 			t.Errorf("the copy of a service file, which may hold a token, is %v, %v; want mode 0640", info, err)

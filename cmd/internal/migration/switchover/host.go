@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/migration/adoption"
 )
 
 // host is a host on which Consul has the standard ports, and muster the spare ones.
@@ -38,15 +39,11 @@ type agent struct {
 
 // consulSettings is the part of DebugConfig in Consul's /v1/agent/self that a move needs.
 type consulSettings struct {
-	DataDir                      string
-	DNSPort, HTTPPort, HTTPSPort int
-	DNSAddrs                     []string // such as "udp://127.0.0.1:8600"
-	DNSDomain                    string
-
+	adoption.ConsulPorts
+	DataDir     string
+	DNSAddrs    []string // such as "udp://127.0.0.1:8600"
+	DNSDomain   string
 	ACLsEnabled bool
-	// Later releases of Consul have moved the default policy into ACLResolverSettings.
-	ACLDefaultPolicy    string
-	ACLResolverSettings struct{ ACLDefaultPolicy string }
 }
 
 func (h *host) close() {
@@ -249,19 +246,5 @@ func reachable(addr string) string {
 
 // decidingText returns the content of the deciding file. It gives muster Consul's ports, and a copy of Consul's data.
 func (h *host) decidingText(dataCopy string) []byte {
-	ports := map[string]int{}
-	if h.settings.DNSPort > 0 {
-		ports["dns"] = h.settings.DNSPort
-	}
-	if h.settings.HTTPPort > 0 {
-		ports["http"] = h.settings.HTTPPort
-	}
-
-	// HTTPS needs a certificate. If muster has none, plan says that the listener would be lost.
-	if h.settings.HTTPSPort > 0 && h.musterConfig.Ports.HTTPS >= 0 {
-		ports["https"] = h.settings.HTTPSPort
-	}
-
-	text, _ := json.Marshal(map[string]any{"ports": ports, "adopt_consul": dataCopy}) // cannot fail for these types
-	return append(text, '\n')
+	return adoption.TakeOverSettings(h.settings.ConsulPorts, &h.musterConfig, dataCopy)
 }
