@@ -1,6 +1,7 @@
 """Prints the longest time, in ms, for which a port was closed or a lookup lacked an instance.
 
 Usage: gaps.py ports, or gaps.py lookups ADDRESS SERVICE... on a host where muster has the spare ports.
+"gaps.py resolver ADDRESS SERVICE..." asks the host's own resolver instead, and does not wait long for an answer.
 It creates /run/gaps, and runs until that file is deleted.
 """
 
@@ -20,14 +21,17 @@ def is_open(port: int) -> bool:
         return tcp.connect_ex(("127.0.0.1", port)) == 0
 
 
-def has_instance(service: str, address: str) -> bool:
+def has_instance(service: str, address: str, port: int, timeout: float) -> bool:
     name = b"".join(bytes([len(label)]) + label.encode() for label in (service, "service", "consul", ""))
     query = struct.pack("!6H", 1, 0, 1, 0, 0, 0) + name + struct.pack("!2H", 1, 1)
 
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
-        udp.settimeout(10)
-        udp.sendto(query, ("127.0.0.1", 8610))
-        return socket.inet_aton(address) in udp.recv(4096)[len(query) :]
+        udp.settimeout(timeout)
+        udp.sendto(query, ("127.0.0.1", port))
+        try:
+            return socket.inet_aton(address) in udp.recv(4096)[len(query) :]
+        except TimeoutError:
+            return False
 
 
 def longest_gaps(tests: dict[str, Callable[[], bool]]) -> dict[str, float]:
@@ -58,7 +62,8 @@ def main() -> None:
     if sys.argv[1] == "ports":
         tests = {f"port {port}": partial(is_open, port) for port in (8500, 8600)}
     else:
-        tests = {service: partial(has_instance, service, sys.argv[2]) for service in sys.argv[3:]}
+        port, timeout = (53, 0.1) if sys.argv[1] == "resolver" else (8610, 10)
+        tests = {service: partial(has_instance, service, sys.argv[2], port, timeout) for service in sys.argv[3:]}
 
     print(*(f"{name}={gap * 1000:.0f}" for name, gap in longest_gaps(tests).items()))
 

@@ -20,6 +20,9 @@ set_sync_address() {
   done
 }
 
+build_site
+prepare
+
 free_script_of_sudo
 start_caller
 start_sync
@@ -36,7 +39,6 @@ move_keys keys_of_muster
 
 step '4. adopt web1'
 switch web1 apply
-remove_from_consul web1
 write_color web1 green
 is green color_on web2
 stop_caller
@@ -64,15 +66,13 @@ on web1 systemctl enable --now muster
 wait_for 'the plan for web1' switch web1 plan
 move_keys keys_of_muster
 switch web1 apply
-remove_from_consul web1
 
 exits 1 compare_agents web2 || fail 'the comparison misses that muster lacks cart'
 point_program web2 8510
 wait_for 'both agents of web2 agree' compare_agents web2
 stop_consul web2
 follow web2 "echo '{}'"
-remove_from_consul web2
-wait_for 'both clusters agree' follow server1 'compare -skip nodes'
+remove_from_consul web1 web2
 
 step '5. switch Consul off'
 await_sync
@@ -118,3 +118,5 @@ switch_muster_off "${clients[@]}" "${servers[@]}"
 follow server1 'remove-copies -consul-token-file'
 stop_caller
 consul_alone_survives_a_reboot red
+
+remove_site

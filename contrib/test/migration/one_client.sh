@@ -79,13 +79,16 @@ cut_power() {
 # An operator who strays from the guide has copied one service file with cp, forgotten the other, and names Consul's own directory.
 dry_run_finds_what_would_fail() {
   local text
-  text=$(commands web1 '-dry-run -config-dir' | sed -n '/CONSUL_HTTP_ADDR/,/-dry-run/{s|/var/lib/consul-copy|/opt/consul|;p}')
+  text=$(commands web1 '-dry-run -config-dir' | sed -n '/CONSUL_HTTP_ADDR/,/-dry-run/{s,/var/lib/consul-copy |,/opt/consul,;p}')
 
   on web1 cp /etc/consul.d/web.hcl /etc/muster.d
   await_match 0 'the dry run lists all losses' '*web.hcl*cannot read*/opt/consul*cannot read*"db" would be missing*Losses: 3' \
     shell web1 "$text"
   on web1 rm /etc/muster.d/web.hcl
 }
+
+build_site
+prepare
 
 step 'the preparations by hand'
 dry_run_finds_what_would_fail
@@ -96,7 +99,7 @@ has 'Warning: script checks.*check-db' "$tmp/dry-run" || fail "no warning of the
 exits 1 follow web1 systemd-run || fail 'the trial hides that the script needs sudo'
 on web1 rm /etc/muster.d/web.hcl /etc/muster.d/db.hcl
 dry_run web2
-has_no Warning "$tmp/dry-run" || fail 'a warning without a cause'
+has "Warning.*without a token.*import Consul's tokens" "$tmp/dry-run" || fail "no warning of the default token: $(<"$tmp/dry-run")"
 
 step 'a plan that refuses'
 fingerprint >"$tmp/fingerprint"
@@ -108,6 +111,8 @@ refuses '*Nothing was changed*' web1 apply
 is_as_before
 
 start_sync
+dry_run_is_silent() { follow web2 '-dry-run -config-dir' 2>&1 | has_no Warning; }
+wait_for 'a dry run without warnings' dry_run_is_silent
 switch web1 plan -accept check/service:db
 free_script_of_sudo
 
@@ -134,7 +139,7 @@ stop_caller
 check_output 'gaps at another host' 'web=0 db=0 shop=0' cat "$tmp/lookups"
 has_moved
 await_match 0 'a second apply' 'This host has already moved*' switch web1 apply
-remove_from_consul web1
+wait_for 'Consul finds web1 failed' has_failed_in_consul web1
 
 step 'undo'
 request web1 "$program_token" agent/service/register -X PUT -d '{"Name": "late"}'
@@ -193,3 +198,5 @@ watched 'an apply with 303 services' switch web1 apply
 check_output 'gaps at another host' 'web=0 db=0 shop=0' cat "$tmp/lookups"
 is "${ip[web1]}" ask many-300.service.consul
 has_moved
+
+remove_site

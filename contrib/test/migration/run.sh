@@ -27,7 +27,7 @@ fi
 . "$repo/contrib/test/migration/steps.sh"
 
 step 'the image and the package'
-spawn image make_image migration bookworm
+spawn image make_image migration bookworm --include=dnsmasq-base
 image=$!
 build_packages
 mkdir -p "$old_packages"
@@ -37,14 +37,11 @@ wait $image || fail 'the image'
 page=$tmp/pages.md
 cat "$repo/contrib/docs/integrate/migration.md" "$repo/contrib/docs/reference/adoption.md" >"$page"
 
-# Each part gets new hosts, on which Consul runs and the guide's preparations have been made.
-for part in ${PARTS:-one_client host_by_host short_stop}; do
+# Each part builds new hosts.
+for part in ${PARTS:-one_client host_by_host short_stop without_acls}; do
   step "$part"
-  build_site
-  prepare
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/migration/$part.sh"
-  remove_site
 done
 summarize
 echo "migration passed (${SECONDS}s)"

@@ -1,6 +1,9 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
 # "A short stop", and the way back after a program has written to muster.
 
+build_site
+prepare
+
 step 'a short stop'
 free_script_of_sudo
 follow server1 rehearsal.snap
@@ -30,3 +33,5 @@ switch_muster_off "${clients[@]}" "${servers[@]}"
 follow server1 'remove-copies -consul-token-file'
 await_right_answers
 consul_alone_survives_a_reboot red
+
+remove_site

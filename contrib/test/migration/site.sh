@@ -72,7 +72,7 @@ fill_consul() {
   add_token agents $agent_token node:write service:read
   add_token lookups $default_token node:read service:read
   add_token programs $program_token service:write key:write
-  add_token readers $reader_token agent:read node:read service:read
+  add_token readers $reader_token agent:read node:read service:read session:read
   add_token sync $sync_token node:write service:write key:write
   manage catalog/register '{"Node": "mail", "Address": "192.0.2.7", "Service": {"Service": "smtp", "Port": 25}}'
   manage kv/app/color blue

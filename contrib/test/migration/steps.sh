@@ -50,7 +50,7 @@ prepare() {
   done
 
   for host in "${hosts[@]}"; do
-    follow "$host" 'systemctl restart muster'
+    on "$host" systemctl restart muster
     await_healthy_servers
   done
 }
@@ -64,7 +64,6 @@ install_muster() {
   echo "$token" | on "$1" install -m 600 /dev/stdin /root/consul.token
 
   on "$1" sh -c 'dpkg -i /packages/new/*.deb' >/dev/null
-  follow "$1" 'muster validate'
   save "$1" json serf_lan /etc/muster.d/ports.json
 }
 
@@ -154,9 +153,13 @@ start_sync() {
 }
 
 has_failed_in_consul() { shell server1 'consul members -token-file consul.token -status failed' | has "^$1 "; }
+
+# remove_from_consul HOST...: removes the clients that have moved, all at once.
 remove_from_consul() {
-  wait_for "Consul finds $1 failed" has_failed_in_consul "$1"
-  follow server1 force-leave "$1"
+  local host
+  for host; do wait_for "Consul finds $host failed" has_failed_in_consul "$host"; done
+  follow server1 force-leave
+  wait_for 'both clusters agree' follow server1 'compare -skip nodes'
 }
 
 # --- Roll back
