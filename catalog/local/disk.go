@@ -70,7 +70,7 @@ func (d *disk) load() (services []catalog.ServiceDefinition, checks []*check, er
 	})
 	checkErr := d.each(d.checks, func(r record) bool {
 		if r.Check != nil {
-			checks = append(checks, &check{def: *r.Check, from: fromHTTP, until: r.Until})
+			checks = append(checks, &check{def: *r.Check, from: fromHTTP, until: r.Until, container: r.Container})
 		}
 		return r.Check != nil
 	})
@@ -139,8 +139,12 @@ func (d *disk) filesOf(e *edit) []file {
 
 	for _, id := range slices.Sorted(maps.Keys(e.dirty.checks)) {
 		f := file{path: fileOf(d.checks, id)}
-		if c := e.check(id); c != nil && c.from == fromHTTP && !c.attached {
-			f.record = &record{Check: &c.def, Until: c.until}
+		c := e.check(id)
+		if c == nil || c.from != fromHTTP {
+			c = e.stoppedCheck(id)
+		}
+		if c != nil && !c.attached {
+			f.record = &record{Check: &c.def, Until: c.until, Container: c.container}
 		}
 		files = append(files, f)
 	}
@@ -226,6 +230,8 @@ type record struct {
 	Until   time.Time                  `json:",omitzero"` // when maintenance expires; zero means never
 	// Fast is set only in the file; see [record.withTimes].
 	Fast []catalog.CheckDefinition `json:",omitempty" level:"8"`
+	// Container is set for the maintenance of a container. A release without it gives that to any service with the ID.
+	Container maintained `json:",omitzero" level:"10"`
 }
 
 func (r record) id() string {

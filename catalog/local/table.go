@@ -44,12 +44,14 @@ type check struct {
 	// fileAddress is the host:port that the config files give the service of a file's check. It is empty if no file has
 	// that service. See [check.whyNotAt].
 	fileAddress string
+	// container is set for the maintenance of a container's service, but not for a drain.
+	container maintained
 }
 
 // sameAs reports whether registering other in place of c changes nothing.
 func (c *check) sameAs(other *check) bool {
 	sameOrigin := c.from == other.from && c.attached == other.attached && c.fileAddress == other.fileAddress
-	return sameOrigin && c.until.Equal(other.until) && reflect.DeepEqual(c.def, other.def)
+	return sameOrigin && c.container == other.container && c.until.Equal(other.until) && reflect.DeepEqual(c.def, other.def)
 }
 
 // table holds registrations by ID.
@@ -57,10 +59,16 @@ type table struct {
 	services map[string]*service
 	checks   map[string]*check
 	owned    map[string]map[string]*check // the checks by service ID, and then by their own
+	stopped  map[string]*check            // the maintenance of containers that have no service now, by check ID
 }
 
 func newTable() *table {
-	return &table{services: map[string]*service{}, checks: map[string]*check{}, owned: map[string]map[string]*check{}}
+	return &table{
+		services: map[string]*service{},
+		checks:   map[string]*check{},
+		owned:    map[string]map[string]*check{},
+		stopped:  map[string]*check{},
+	}
 }
 
 func (t *table) has(key rowKey) bool {
@@ -93,6 +101,12 @@ func (t *table) apply(e *edit) {
 	for id, c := range e.dirty.checks {
 		if t.setCheck(id, c); c == nil {
 			delete(t.checks, id)
+		}
+	}
+	for id, c := range e.dirty.stopped {
+		t.stopped[id] = c
+		if c == nil {
+			delete(t.stopped, id)
 		}
 	}
 }
@@ -183,8 +197,9 @@ func (e *edit) dropCheck(id string) {
 	e.dirty.setCheck(id, nil)
 }
 
-// dropService removes a service and all its checks, whatever their origin.
+// dropService removes a service and all its checks, whatever their origin. Only a container's maintenance is kept.
 func (e *edit) dropService(id string) {
+	e.setMaintenanceAside(id)
 	for _, c := range e.checksOf(id) {
 		e.dropCheck(c.def.ID)
 	}

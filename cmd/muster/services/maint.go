@@ -144,6 +144,9 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 				console.Linef(w, "  ID:     %s", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix))
 			}
 			console.Linef(w, "  Reason: %s", check.Notes)
+			if check.Output != "" {
+				console.Linef(w, "  Note:   %s", check.Output)
+			}
 		}
 	})
 }
