@@ -155,6 +155,8 @@ type ExplainedInstance struct {
 	Datacenter string `json:",omitempty"`
 	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.
 	LoopbackOnly string `json:",omitempty"`
+	// PrivatePort is the address and port of a container's instance, if that is on loopback and the cluster has other hosts.
+	PrivatePort string `json:",omitempty"`
 	// StrayTarget is the address of another instance, if the health checks probe only others. Only its own agent knows.
 	StrayTarget string `json:",omitempty"`
 	// HasTagRule says that the instance has a rule for a tag of the name.

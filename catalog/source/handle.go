@@ -17,6 +17,8 @@ type Status struct {
 	Since    time.Time // when Current last changed
 	Error    string    // the last failure, kept after recovery; empty if there was none
 	Services int       // number of copied instances
+	// PrivatePorts names the ports of containers that are not registered, because they are published only on loopback.
+	PrivatePorts string
 }
 
 // A Handle is a source's connection to its agent. It is safe for concurrent use.
@@ -26,7 +28,7 @@ type Handle struct {
 	source   Source
 	spec     Spec
 	local    Registrations
-	answered <-chan struct{} // closed by the first Register or MarkStale
+	answered <-chan struct{} // closed by the first Register, MarkStale or SkipWait
 	answer   func()
 
 	mu     sync.Mutex
@@ -40,6 +42,22 @@ type Handle struct {
 func (h *Handle) Register(services []catalog.ServiceDefinition, results map[string]health.Result) (refused map[string]error, err error) {
 	defer h.answer()
 	return h.local.LoadCopies(h.spec.Kind, services, results)
+}
+
+// SkipWait lets the agent's first sync go ahead, because none of the source's copies in the catalog can still be right.
+func (h *Handle) SkipWait() { h.answer() }
+
+// StoppedContainers is that of [Registrations].
+func (h *Handle) StoppedContainers() []string { return h.local.StoppedContainers() }
+
+// ForgetContainer is that of [Registrations].
+func (h *Handle) ForgetContainer(id string) { h.local.ForgetContainer(id) }
+
+// SetPrivatePorts sets that field of the status.
+func (h *Handle) SetPrivatePorts(ports string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.status.PrivatePorts = ports
 }
 
 // Show starts a new status, which is not in sync yet. The name may be set later.

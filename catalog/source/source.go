@@ -56,6 +56,10 @@ type Spec struct {
 // Registrations holds the services of this node. local.Registrar implements it.
 type Registrations interface {
 	LoadCopies(kind string, services []catalog.ServiceDefinition, results map[string]health.Result) (refused map[string]error, err error)
+	// StoppedContainers returns the IDs of the containers that are in maintenance, and have no service now.
+	StoppedContainers() []string
+	// ForgetContainer ends the maintenance of such a container.
+	ForgetContainer(id string)
 }
 
 // Set holds the sources of one agent. The zero value is empty. After the last Add, it is safe for concurrent use.
@@ -109,8 +113,8 @@ func (s *Set) Lead(term context.Context) {
 // localTimeout limits how long the agent's first sync waits for its sources.
 const localTimeout = 3 * time.Second
 
-// AwaitLocal waits until each local source has registered its services or has failed, for at most localTimeout. Copies
-// are not saved on disk, so an earlier sync would briefly deregister them. It returns an error only if ctx ends.
+// AwaitLocal waits until each local source has registered its services or has failed, for at most localTimeout. An
+// earlier sync would briefly deregister the copies. It returns an error only if ctx ends.
 func (s *Set) AwaitLocal(ctx context.Context) error {
 	deadline := time.Now().Add(localTimeout)
 	for _, h := range s.handles {

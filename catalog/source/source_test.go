@@ -73,6 +73,9 @@ func (noRegistrations) LoadCopies(string, []catalog.ServiceDefinition, map[strin
 	return nil, nil
 }
 
+func (noRegistrations) StoppedContainers() []string { return nil }
+func (noRegistrations) ForgetContainer(string)      {}
+
 func TestFirstSyncWaitsForLocalSources(t *testing.T) {
 	registers := func(h *Handle) { time.Sleep(time.Second); h.Register(nil, nil) }
 	fails := func(h *Handle) { time.Sleep(2 * time.Second); h.MarkStale(errors.New("down")) }

@@ -39,6 +39,8 @@ type Journal struct {
 	away time.Duration
 	// first means that the directory held no journal, not even from an earlier boot.
 	first bool
+	// newEpoch means that the directory held only journals of other epochs.
+	newEpoch bool
 
 	mu       sync.Mutex
 	previous map[string]json.RawMessage // the previous process's values that nobody has asked for yet
@@ -81,6 +83,8 @@ func Open(dir, epoch string, log *slog.Logger) (*Journal, error) {
 	case !alive.IsZero():
 		j.previous = previous
 		j.away = max(time.Since(alive), 0)
+	default:
+		j.newEpoch = !j.first
 	}
 	j.writer.Go(j.write)
 	return j, nil
@@ -113,6 +117,9 @@ func (j *Journal) Away() time.Duration {
 
 // First reports whether the directory never held a journal, as after an upgrade from a release without one.
 func (j *Journal) First() bool { return j != nil && j.first }
+
+// NewEpoch reports whether the previous process is known to have run in another epoch, as before a boot.
+func (j *Journal) NewEpoch() bool { return j != nil && j.newEpoch }
 
 // previousValue returns the previous process's value for a key.
 func (j *Journal) previousValue(key string) json.RawMessage {

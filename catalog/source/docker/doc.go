@@ -5,5 +5,5 @@
 // [Proxy] lets an unprivileged user watch an engine whose socket only root may open.
 //
 // The package sends only GET requests to the engine, and treats labels as untrusted input. While the engine is
-// unreachable, known containers stay until their main process exits.
+// unreachable, known containers stay until their main process exits, even if the agent restarts.
 package docker

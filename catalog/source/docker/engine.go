@@ -11,7 +11,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -27,8 +29,11 @@ type Engine struct {
 	http    *http.Client
 }
 
-// podman is the name of that engine.
-const podman = "podman"
+// The names of the engines.
+const (
+	docker = "docker"
+	podman = "podman"
+)
 
 // requestTimeout bounds every request except the event stream.
 const requestTimeout = 30 * time.Second
@@ -104,6 +109,8 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 	var found struct {
 		Container
 		Image string // ID
+		Path  string // of the program
+		Args  []string
 	}
 	engine, err := e.getJSON(ctx, "/containers/"+id+"/json", &found)
 	if err != nil {
@@ -113,6 +120,9 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 	if c.ID != id {
 		return nil, fmt.Errorf("%s: the engine returned container %.64q when asked for %.64q", e.socket, c.ID, id)
 	}
+	if engine == podman && onlyPauses(found.Path, found.Args) {
+		c.Infra = true
+	}
 	if engine == podman && len(c.Config.ExposedPorts) == 0 && (c.onHostNetwork() || c.networkOwner() != id) {
 		ports, err := e.imagePorts(ctx, strings.TrimPrefix(found.Image, "sha256:"))
 		if err != nil {
@@ -121,6 +131,12 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 		c.guessExposed(ports)
 	}
 	return c, nil
+}
+
+// onlyPauses reports whether a command is that of Podman's infra containers. Nothing else gives them away in Docker's API:
+// Quadlet names them as it likes, and since Podman 5.5 they have no image.
+func onlyPauses(program string, args []string) bool {
+	return path.Base(program) == "catatonit" && slices.Equal(args, []string{"-P"})
 }
 
 // imagePorts returns the ports that an image exposes. A container may have no image, and then there are none.
@@ -147,7 +163,7 @@ func (e *Engine) getJSON(ctx context.Context, path string, into any) (engine str
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxResponseBytes)).Decode(into); err != nil {
 		return "", fmt.Errorf("%s: GET %s: %w", e.socket, path, err)
 	}
-	engine = "docker"
+	engine = docker
 	if strings.Contains(strings.ToLower(r.Header.Get("Server")), "libpod") {
 		engine = podman
 	}

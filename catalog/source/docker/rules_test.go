@@ -18,6 +18,8 @@ const web = `{"Id": "c1", "Name": "/web.1", "State": {"Running": true, "Pid": 7,
 
 const published = `"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8080"}, {"HostIp": "::", "HostPort": "8080"}]`
 
+const loopback = `"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]`
+
 func containersOf(t *testing.T, texts ...string) map[string]*Container {
 	t.Helper()
 	all := map[string]*Container{}
@@ -50,6 +52,9 @@ func describe(s Service) string {
 			if word != "" {
 				out += " " + word
 			}
+		}
+		if c.IsFast() {
+			out += " fast"
 		}
 		if c.GRPCUseTLS {
 			out += " tls"
@@ -100,7 +105,15 @@ func TestServices(t *testing.T) {
 		{name: "a name for a port", labels: `"SERVICE_443_NAME": "tls", "SERVICE_NAME": "www"`, ports: two, services: "h:web.1:443 tls :8443\nh:web.1:80 www-80 :8080"},
 		{name: "udp", ports: `"53/udp": [{"HostIp": "", "HostPort": "53"}]`, services: `h:web.1:53:udp web :53 ["udp"]`},
 		{name: "both protocols", ports: `"53/udp": [{"HostPort": "53"}], "53/tcp": [{"HostPort": "53"}]`, services: "h:web.1:53 web-53 :53\nh:web.1:53:udp web-53 :53 [\"udp\"]"},
-		{name: "loopback", ports: `"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]`, labels: `"SERVICE_CHECK_TCP": "true"`, services: "h:web.1:80 web 127.0.0.1:8080 {tcp 127.0.0.1:8080}"},
+		{name: "loopback with a name", ports: loopback, labels: `"SERVICE_NAME": "web", "SERVICE_CHECK_TCP": "true"`,
+			services: "h:web.1:80 web 127.0.0.1:8080 {tcp 127.0.0.1:8080}"},
+		{name: "a fast HTTP check", ports: published, labels: `"SERVICE_CHECK_HTTP": "/", "SERVICE_CHECK_INTERVAL": "fast"`,
+			services: "h:web.1:80 web :8080 {http http://10.0.0.1:8080/ fast}"},
+		{name: "a fast gRPC check", ports: published, labels: `"SERVICE_CHECK_GRPC": "true", "SERVICE_CHECK_INTERVAL": "Fast"`,
+			services: "h:web.1:80 web :8080 {grpc 10.0.0.1:8080 fast}"},
+		{name: "a TCP check cannot be fast", ports: published, labels: `"SERVICE_CHECK_TCP": "true", "SERVICE_CHECK_INTERVAL": "fast"`,
+			services: "h:web.1:80 web :8080 {tcp 10.0.0.1:8080}",
+			problems: `container web.1, port 80: SERVICE_CHECK_INTERVAL: only an HTTP or gRPC check can be "fast": write a duration such as "1s"`},
 		{name: "labels win", labels: `"SERVICE_NAME": "label", "SERVICE_REGION": "eu"`, env: `"SERVICE_NAME=env", "SERVICE_TAGS=a,b\\,c,,d", "SERVICE_ID=x", "HOME=/"`, ports: published, services: `x label :8080 ["a" "b,c" "d"] map[region:eu]`},
 		{name: "a port's variable wins", labels: `"SERVICE_NAME": "all"`, env: `"SERVICE_80_NAME=port"`, ports: published, services: "h:web.1:80 port :8080"},
 		{name: "another port's", labels: `"SERVICE_81_NAME": "other", "SERVICE_81_X": "y"`, ports: published, services: "h:web.1:80 web :8080"},

@@ -250,12 +250,14 @@ func TestWhyNamesURLsAndListeners(t *testing.T) {
 	n := api.ExplainedName{Considered: []api.ExplainedInstance{
 		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []api.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
 		{ID: "b", LoopbackOnly: "10.0.0.5:80"},
+		{ID: "c", Node: "web1", PrivatePort: "127.0.0.1:80"},
 	}}
 	printExplanation(&out, &api.Explanation{Names: []api.ExplainedName{n}}, nil, true)
 	for _, want := range []string{
 		"DNS cannot return an address that is a URL: grpc://10.0.0.5:9000 of a, and 1 more\n",
 		"    Nothing listens on the port.\n",
 		"b listens on loopback, but not on 10.0.0.5:80, which DNS gives out\n",
+		"c is published only on 127.0.0.1:80, so callers on other hosts than web1 cannot reach it\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)

@@ -95,7 +95,8 @@ function lookupDetails(app, n) {
   const rows = n.Considered.map((i) => [
     i.In ? badge("passing", "in") : badge("critical", "out"),
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : nodeLink(app, i.Node),
-    [withHostNames([i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; ")),
+    [withHostNames([i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`,
+      i.PrivatePort && `published only on ${i.PrivatePort}, which other hosts cannot reach`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; ")),
       i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${rewordFlaky(c.Output)}`))),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
     wrapped(hostName(i.Node)), wrapped(endpoint(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),

@@ -76,6 +76,7 @@ func checkServices(ctx context.Context, c *agentInfo) []Finding {
 		return fail("see the agent's log", "%v", err)
 	}
 	return slices.Concat(evaluateServices(services), evaluateLoopbackOnly(c.stats().Text(stats.LoopbackOnly)),
+		evaluateRegisteredPrivatePorts(c.stats().Text(stats.PrivatePorts)),
 		evaluateHoldsAndConflicts(c.stats().Text(stats.HeldHere), c.stats().Text(stats.TagConflicts)),
 		evaluateSinglePrimaries(c.stats()))
 }
@@ -210,6 +211,9 @@ func evaluateSources(sources []api.AgentSource) []Finding {
 			}
 			found = append(found, warn(sourceRemedies[s.Kind], "not in sync with %s since %s, so its copies may be out of date: %s",
 				sourceName(s), s.Since.UTC().Format(time.RFC3339), why)...)
+		}
+		if s.Kind == "containers" {
+			found = append(found, evaluateEngine(s)...)
 		}
 	}
 	return append(ok("%s", strings.Join(counts, ", ")), found...)

@@ -79,7 +79,8 @@ func TestEvaluateSources(t *testing.T) {
 			`warn nobody updates the node "k8s-sync" of consul-k8s in muster, so DNS keeps its pods after they are gone`},
 		{"registered", evaluateSources(registered), "ok 1 service from files, 0 services from the HTTP API"},
 		{"current", with(api.AgentSource{Name: "podman", Kind: "containers", Current: true, Services: 3, Error: "reset"}),
-			"ok 1 service from files, 0 services from the HTTP API, 3 services from containers (podman)"},
+			"ok 1 service from files, 0 services from the HTTP API, 3 services from containers (podman)\n" +
+				"ok the agent watches Podman"},
 		{"behind", with(api.AgentSource{Name: "consul", Kind: "consul", Since: since, Services: 3, Error: "connection refused"}),
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from consul\n" +
 				"warn not in sync with consul since 2026-11-23T10:00:00Z, so its copies may be out of date: connection refused"},

@@ -144,6 +144,7 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
 		out.Tags = append(out.Tags, i.Tags...)
 		out.URLs = urlAddresses(i)
+		out.PrivatePort = privatePort(x.Node.State.Snapshot(), c.Node, i)
 		where := (&catalog.Entry{Node: c.Node, Instance: i}).Locality()
 		out.Region, out.Zone = where.Region, where.Zone
 		if catalog.EqualFold(c.Node.Name, x.Node.Config().NodeName) { // also if it is out: a check with only a path fails for that

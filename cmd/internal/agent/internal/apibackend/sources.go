@@ -51,7 +51,10 @@ func (src *Sources) List() (out []api.AgentSource) {
 		c.Amend(&all[at])
 	}
 	for _, s := range all {
-		out = append(out, api.AgentSource{Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
+		out = append(out, api.AgentSource{
+			Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services,
+			PrivatePorts: s.PrivatePorts,
+		})
 	}
 	return out
 }

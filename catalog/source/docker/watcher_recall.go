@@ -1,0 +1,63 @@
+package docker
+
+import (
+	"context"
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
+
+// resume reports the containers that the agent's previous process knew, before the engine is asked.
+func (w *Watcher) resume() {
+	if w.RecalledEngine == "" {
+		return
+	}
+
+	w.apply(func() {
+		w.engine = w.RecalledEngine
+		w.changed = true
+
+		for _, r := range w.Recalled {
+			w.applyInspection(r.Container, time.Time{}) // older than any answer of the engine
+
+			e := w.entry(r.Container.ID)
+			e.confirmBy = r.Since.Add(maxUnconfirmed)
+			if !r.Visible {
+				w.limitWait(r.Container.ID, e)
+			}
+		}
+	})
+}
+
+// limitWait drops a recalled container unless the engine lists it in time. It is for a container whose process cannot be
+// watched, which would otherwise stay in DNS for as long as the engine is broken.
+func (w *Watcher) limitWait(id string, e *entry) {
+	if e.confirmBy.IsZero() {
+		return
+	}
+
+	giveUp := func() {
+		if e.confirmBy.IsZero() || e.container == nil {
+			return
+		}
+		w.Logger.Warn("container is deregistered: the engine has not answered since the agent's restart, and the agent cannot see its process",
+			"container", e.container.name(), "id", id)
+		w.drop(e)
+	}
+
+	left := time.Until(e.confirmBy)
+	if left <= 0 {
+		giveUp()
+		return
+	}
+	w.after(w.runCtx, left, giveUp)
+}
+
+// after has the goroutine of Run call f after a pause, unless ctx ends first.
+func (w *Watcher) after(ctx context.Context, pause time.Duration, f func()) {
+	w.tasks.Go(func() {
+		if wait.Sleep(ctx, pause) == nil {
+			w.send(ctx, f)
+		}
+	})
+}
