@@ -50,6 +50,8 @@ EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp 8500/tcp 8600/tcp 8600/udp
 # The health check uses this socket, so it does not depend on the HTTP port. Every user can write to /dev/shm, even
 # if the container is read-only.
 ENV MUSTER_CONTROL_SOCKET=/dev/shm/muster-control.sock
+# The commands know by this that they run in the image, and look there for the files of an enrolment.
+ENV MUSTER_IMAGE_STATE=/var/lib/muster
 # Tests wait for "Consul agent running!" or "Synced node info" in the log.
 ENV MUSTER_CONSUL_LINES=1
 HEALTHCHECK --interval=5s --timeout=2s --start-period=30s CMD ["muster", "ready", "-current-settings"]

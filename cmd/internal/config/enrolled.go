@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog/pkg/checkedjson"
 	"muster/catalog/pkg/decode"
+	"muster/cmd/internal/image"
 )
 
 // Tools that own the config directory, such as rsync --delete, remove [EnrolmentFile]. The other files still load, but
@@ -151,8 +152,8 @@ func (b *builder) keepingEnrolment(o LoadOptions, files *Files, dataDir string) 
 	b = builderOf(o, files.including(saved))
 	b.enrolment = saved
 	b.warn(fmt.Sprintf("%s: is missing or incomplete, so this enrolled host uses the copy in %s instead. "+
-		"Run `sudo muster enroll -restore`, and make your tools spare the file and the directory tokens",
-		saved.path, filepath.Join(dataDir, EnrolmentCopy)))
+		"Run `%smuster enroll -restore`, and make your tools spare the file and the directory tokens",
+		saved.path, filepath.Join(dataDir, EnrolmentCopy), image.Sudo(os.Getenv)))
 	return b
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/decode"
+	"muster/cmd/internal/image"
 	"muster/cmd/internal/terminal"
 )
 
@@ -124,6 +125,10 @@ func (r *reader) unreadable(path string, err error) decode.Problem {
 // permissionHint says how to read a file without making it world-readable. Another group than the agent's would lock
 // the agent out.
 func permissionHint(path string) string {
+	if image.Runs(os.Getenv) {
+		return fmt.Sprintf("; let the container's user, %d, read it", os.Geteuid())
+	}
+
 	group, err := user.LookupGroupId(strconv.Itoa(os.Getegid()))
 	if err != nil || os.Geteuid() == 0 {
 		return ""

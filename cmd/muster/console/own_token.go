@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/image"
 )
 
 // The package's directories.
@@ -27,8 +28,16 @@ const (
 	HostTokenFile       = "tokens/host.token"
 )
 
-// HostConfigDir returns the package's config directory on this host.
-func (con *Console) HostConfigDir() string { return filepath.Join(con.HostRoot, ConfigDir) }
+// HostConfigDir returns the directory with this host's enrolment and tokens. That is the package's config directory,
+// except in an enrolled container.
+func (con *Console) HostConfigDir() string {
+	if dir := con.ImageEnrolmentDir(); dir != "" {
+		if _, err := os.Stat(dir); err == nil {
+			return dir
+		}
+	}
+	return filepath.Join(con.HostRoot, ConfigDir)
+}
 
 // OwnTokenFile returns the path of the strongest token in a config directory that the user can reach, or "".
 func OwnTokenFile(configDir string) string {
@@ -57,11 +66,11 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 	file := OwnTokenFile(o.configDir)
 	if file == "" {
 		if !o.addressNamed {
-			o.advice.Store(adviceToUseSudo)
+			o.advice.Store(adviceWithoutToken())
 		}
 		return "", nil
 	}
-	switch err := checkListener(ctx, conn, o.dataDir()); {
+	switch err := checkListener(ctx, conn, o.agentsDir()); {
 	case err != nil && o.addressNamed:
 		o.advice.Store(fmt.Sprintf("\nNo token was sent, because %v. Name one with -token-file.", err))
 		return "", nil
@@ -80,11 +89,28 @@ func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) 
 // onlyToAgent returns a [client.Config.TokenFor] that guards another token like the host's own.
 func (o *ownToken) onlyToAgent(token string) func(context.Context, net.Conn) (string, error) {
 	return func(ctx context.Context, conn net.Conn) (string, error) {
-		if err := checkListener(ctx, conn, o.dataDir()); err != nil {
+		if err := checkListener(ctx, conn, o.agentsDir()); err != nil {
 			return "", fmt.Errorf("nothing was sent, because %w", err)
 		}
 		return token, nil
 	}
+}
+
+// agentsDir returns a directory with the agent's secrets, whose owner is therefore the agent's user. Kubernetes leaves a
+// volume to root, and opens it to the pod through a group. So in the image, it is the directory with the host's key.
+func (o *ownToken) agentsDir() string {
+	keys := filepath.Join(o.dataDir(), "tls")
+	if _, err := os.Stat(keys); err == nil && image.Runs(os.Getenv) {
+		return keys
+	}
+	return o.dataDir()
+}
+
+func adviceWithoutToken() string {
+	if image.Runs(os.Getenv) {
+		return adviceInImage
+	}
+	return adviceToUseSudo
 }
 
 // dataDir returns the data directory of this host's agent.
@@ -101,6 +127,7 @@ func (o *ownToken) dataDir() string {
 // Advice for a refused request, by the token that was sent.
 const (
 	adviceToUseSudo = "\nNo token was sent. On an enrolled host, run the command with sudo."
+	adviceInImage   = "\nNo token was sent. In an enrolled container, run the command as the agent's user. Otherwise name a token with -token-file."
 	adviceToManage  = "\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file."
 	tokenForKeys    = "Create a token with the permission, and pass it with -token-file or MUSTER_HTTP_TOKEN_FILE. " +
 		`See "Get a token for keys" in use/keys-and-locks.md.`
@@ -119,7 +146,7 @@ func (o *ownToken) hint(refusal string) string {
 	// sudo does not help with keys, and the management token is far more than they need.
 	if aboutKeys.MatchString(refusal) {
 		switch text {
-		case adviceToUseSudo:
+		case adviceToUseSudo, adviceInImage:
 			return "\nNo token was sent. " + tokenForKeys
 		case adviceToManage:
 			return "\nThe token of this host was sent, which is not meant for keys, locks or events. " + tokenForKeys

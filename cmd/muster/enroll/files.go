@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"muster/cmd/internal/image"
 )
 
 // owner is a user and a group.
@@ -31,10 +33,13 @@ func openDirectory(path string, mode fs.FileMode) (*directory, error) {
 }
 
 func withSudoHint(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: run this command with sudo, or set -config-dir and -data-dir", err)
+	switch {
+	case !errors.Is(err, fs.ErrPermission):
+		return err
+	case image.Runs(os.Getenv):
+		return fmt.Errorf("%w: the container runs as user %d, so give the mount to that user with `chown -R %[2]d`", err, os.Geteuid())
 	}
-	return err
+	return fmt.Errorf("%w: run this command with sudo, or set -config-dir and -data-dir", err)
 }
 
 // write atomically replaces a file, and creates its directory if that is missing.

@@ -400,6 +400,11 @@ const readyTimeout = 30 * time.Second
 // start starts the package's service and waits until the agent has the catalog. Without that service it prints how to
 // run the agent. changed restarts an agent that is running.
 func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, changed bool) error {
+	if s.isImageAgent(h) {
+		printImageStart(h.out, h, changed)
+		return nil
+	}
+
 	if h.conf.Name() != console.ConfigDir || h.data.Name() != console.DataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
 		verb := "Start"
 		if changed && h.hasState() {

@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/timesync"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/image"
 	"muster/cmd/muster/console"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
@@ -30,6 +32,7 @@ func (s *commandSet) initCommand() *cli.Command {
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1, or that of an earlier run"},
 			&cli.StringFlag{Name: "domain", Usage: "`NAME` of the cluster's DNS zone, which all hosts inherit", DefaultText: "consul, or that of an earlier run"},
+			&cli.StringSliceFlag{Name: "server-addr", Usage: "the invitations name this server as `HOST[:PORT]`, such as a container's DNS name", DefaultText: "its IP address"},
 			&cli.BoolFlag{Name: "in-place", Usage: "add encryption and ACLs to this server's running cluster, and keep its data. This is step 1 of 3; enroll -step does the others"},
 			&cli.StringFlag{Name: "snapshot", Usage: "after all servers are lost, rebuild the cluster from the snapshot in `FILE`, with its CA, hosts and tokens"},
 			&cli.StringFlag{Name: "gossip-key-file", Usage: "with -snapshot: a surviving host's gossip/keyring.json, or a `FILE` with the key"},
@@ -63,6 +66,10 @@ func newCluster(cfg *config.Config) origin {
 func (s *commandSet) found(c *cli.Context, h *host) error {
 	if err := h.checkDomainFlag(c); err != nil {
 		return err
+	}
+
+	if len(c.StringSlice("server-addr")) > 1 {
+		return console.Usagef(c, "-server-addr is given more than once, but the first server has only one address")
 	}
 
 	recovers := c.IsSet("snapshot")
@@ -116,12 +123,17 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	}
 
 	at := func(port int) string { return netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port)).String() }
+	invitesTo, err := withNamedServers(c, []string{at(cfg.Ports.Server)})
+	if err != nil {
+		return err
+	}
+
 	key, keyPEM, err := certs.NewKey()
 	if err != nil {
 		return err
 	}
 	issuer := enroll.Issuer{Config: cfg.Enrolment, Datacenter: from.cluster.Datacenter, Domain: from.cluster.Domain}
-	f, err := from.found(issuer, cfg.NodeName, key, at(cfg.Ports.Server))
+	f, err := from.found(issuer, cfg.NodeName, key, invitesTo[0])
 	if err != nil {
 		return err
 	}
@@ -142,6 +154,8 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, from.invitation); err != nil {
 		return err
 	}
+
+	s.warnOfContainerAddress(c, h)
 	return s.finish(c, h, outcome{
 		Changed: true, ServerInvitation: f.Servers.Text(), ClientInvitation: f.Clients.Text(), ManagementTokenFile: filepath.Join(h.conf.Name(), console.ManagementTokenFile),
 	}, from.result)
@@ -159,9 +173,22 @@ func (h *host) managementToken() string {
 	return strings.TrimSpace(string(text))
 }
 
+// printNextSteps prints the invitations and the tokens of a new cluster.
+func (s *commandSet) printNextSteps(w io.Writer, o outcome) {
+	program := s.Sudo() + s.Name
+
+	howToEnroll := fmt.Sprintf(`Run "%s enroll" on each other host, and paste its invitation.`, program)
+	if image.Runs(s.Env) {
+		howToEnroll = "Start each other container with its invitation in the variable MUSTER_INVITATION."
+	}
+
+	fmt.Fprintf(w, nextSteps, program, o.ServerInvitation, o.ClientInvitation, o.ManagementTokenFile,
+		enroll.PrometheusPolicy, enroll.UIPolicy, howToEnroll)
+}
+
 // nextSteps is read by scripts. They find an invitation by its order, its line number, or the line above it.
 const nextSteps = `
-Run "sudo %[1]s enroll" on each other host, and paste its invitation.
+%[7]s
 ---- SERVERS ONLY: they vote, and hold all secrets ----
 For 2 more servers, within 1 hour:
 %[2]s
@@ -170,6 +197,6 @@ For any number of clients, within 1 day. They may register any service:
 %[3]s
 
 The management token is in %[4]s. Keep a copy in a safe place.
-A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s -description Prometheus
-A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s -description UI
+A token for Prometheus:  %[1]s acl token create -policy-name %[5]s -description Prometheus
+A token for the UI:      %[1]s acl token create -policy-name %[6]s -description UI
 `

@@ -2,7 +2,9 @@ package enroll
 
 import (
 	"fmt"
+	"os"
 
+	"muster/cmd/internal/image"
 	"muster/consensus/enroll"
 )
 
@@ -10,8 +12,8 @@ import (
 // matters, so the advice is the same on both sides, and deletes nothing.
 func (h *host) errOtherCluster() error {
 	return fmt.Errorf("the invitation is from another cluster than this host's, and nothing was changed. Keep %s.\n"+
-		"`muster init` on a rebuilt server founds a second cluster. `sudo muster members` on each side shows which one has your hosts.\n"+
-		"See \"A rebuilt server has founded a second cluster\" in fix/runbook.md", h.data.Name())
+		"`muster init` on a rebuilt server founds a second cluster. `%smuster members` on each side shows which one has your hosts.\n"+
+		"See \"A rebuilt server has founded a second cluster\" in fix/runbook.md", h.data.Name(), image.Sudo(os.Getenv))
 }
 
 // errUnknownCA is for an invitation that no server has shown to be from another cluster.

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"muster/catalog/enrolment"
+	"muster/cmd/internal/image"
 	"muster/cmd/internal/terminal"
 )
 
@@ -51,12 +53,14 @@ func (h *host) stepsToClient() []string {
 	hasRun := h.data.has("raft")
 	enrolled := h.data.has(doneFile)
 
+	sudo := image.Sudo(os.Getenv)
+
 	var steps []string
 	if hasRun {
-		steps = append(steps, "Here, while the agent runs: sudo muster leave")
+		steps = append(steps, "Here, while the agent runs: "+sudo+"muster leave")
 	}
 	if enrolled {
-		steps = append(steps, "On the first server: sudo muster host revoke "+terminal.ShellWord(h.before.NodeName))
+		steps = append(steps, "On the first server: "+sudo+"muster host revoke "+terminal.ShellWord(h.before.NodeName))
 	}
 	if hasRun || enrolled {
 		steps = append(steps, fmt.Sprintf("Here, as root, once the agent has stopped: mkdir -m 700 %[2]s && mv %[1]s/* %[2]s",

@@ -56,7 +56,7 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 	}
 	from.file, from.cluster.Datacenter = enroll.SeedFile, r.Meta.Datacenter
 	from.result = "%s is the first %s of %s again. Its former servers and invitations are revoked.\n" +
-		"Clients that know this address return by themselves. For all others, run `sudo " + s.Name + " join " + h.before.AdvertiseAddr.String() + "` on one of them."
+		"Clients that know this address return by themselves. For all others, run `" + s.Sudo() + s.Name + " join " + h.before.AdvertiseAddr.String() + "` on one of them."
 	return nil
 }
 

@@ -25,7 +25,7 @@ func (s *commandSet) readyCommand() *cli.Command {
 		Name:  "ready",
 		Usage: "exit with 0 if the agent or an instance is ready, with 1 if not",
 		Description: "A deployment waits for its instance with: muster ready -service web -wait 1m\n" +
-			"With ACLs, -service needs sudo, or a token that may read the service and its nodes.",
+			"With ACLs, -service needs this host's own token, or another that may read the service and its nodes.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "service", Usage: "also fail unless this agent's instance `ID` is healthy and in its DNS"},
 			&cli.DurationFlag{Name: "wait", Usage: "keep trying for `DURATION`, also while the agent is not up", DefaultText: "one try"},

@@ -64,7 +64,7 @@ func (h *handlers) ready(r *endpoint.Request) (endpoint.Response, error) {
 	if current && h.UnusedSettings != nil {
 		if err := h.UnusedSettings(); err != nil {
 			if h.ACL.Configured() && !r.OverControlSocket() { // the reason names files and keys, and this route checks no token
-				err = errors.New("some of the agent's settings are not in force: run `sudo muster doctor` there")
+				err = errors.New("some of the agent's settings are not in force: run `muster doctor` there")
 			}
 			return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
 		}

@@ -19,6 +19,7 @@ import (
 	"muster/catalog/pkg/dirglob"
 	"muster/catalog/stats"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/image"
 	"muster/cmd/internal/terminal"
 )
 
@@ -201,7 +202,7 @@ func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 		}
 	}
 	if c.located && !c.refusesToken() {
-		return fail("check with `sudo ss -ltnp` that it is the agent. If so, see its log, or use -http-addr and the TLS flags",
+		return fail("check with `"+image.Sudo(os.Getenv)+"ss -ltnp` that it is the agent. If so, see its log, or use -http-addr and the TLS flags",
 			"a program listens at %s, as the config files say, but doctor cannot ask it: %v", c.Agent.Addr(), c.agentErr)
 	}
 	return evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)
@@ -218,6 +219,15 @@ func isUnreachable(err error) bool {
 	return is
 }
 
+// tokenRemedy says how doctor gets a token that the agent accepts.
+func tokenRemedy() string {
+	const remedy = "give doctor a token with agent:read, in -token-file or MUSTER_HTTP_TOKEN. "
+	if image.Runs(os.Getenv) {
+		return remedy + "In an enrolled container, the agent's user has one"
+	}
+	return remedy + "On an enrolled host, sudo does that"
+}
+
 // evaluateAgentError explains why the agent at an address does not answer. If its config files are known, configured
 // holds their HTTP addresses.
 func evaluateAgentError(agentErr error, at string, known bool, configured []string) []Finding {
@@ -232,7 +242,7 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 	}
 	if refusal, is := errors.AsType[*client.Error](agentErr); is && refusal.Status == http.StatusForbidden {
 		why, _, _ := strings.Cut(refusal.Message, ". ")
-		return fail("give doctor a token with agent:read, in -token-file or MUSTER_HTTP_TOKEN. On an enrolled host, sudo does that", "it runs, but refuses the request: %s", why)
+		return fail(tokenRemedy(), "it runs, but refuses the request: %s", why)
 	} else if is && refusal.Code == api.TokenUnchecked {
 		return fail("see its log, and check that it reaches a leader on port 8300. A server must also accept TCP on that port. "+
 			"If `muster host list` on a server shows this host as revoked, enroll it again",
