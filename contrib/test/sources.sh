@@ -2,13 +2,16 @@
 # Checks that the containers of a real Docker and a real Podman enter DNS when they start and leave it when they die, and
 # prints how long each took. The agents run as an ordinary user behind the socket proxy, "muster containers-door".
 # Usage: contrib/test/sources.sh [MUSTER-BINARY]. Needs root.
-# ENGINES selects docker or podman. SEED and CHURN (seconds) vary the random operations, and MANY the number of containers.
+# containers/services.sh then follows the guide in a secured cluster, also with Podman 5.
+# ENGINES selects docker, podman or podman5. SEED and CHURN (seconds) vary the random operations, and MANY the number of containers.
 # shellcheck disable=SC2154 # use_engine sets in_netns
 . "$(dirname "$0")/lib.sh"
 setup "$@"
 . "$repo/contrib/test/lib/engines.sh"
 if [ -z "${ENGINE:-}" ]; then
   on_both_engines "$script"
+  await_engines
+  ENGINES=${ENGINES:-docker podman podman5} on_both_engines contrib/test/containers/services.sh
   await_engines
   echo 'sources passed'
   exit

@@ -94,4 +94,11 @@ compose $file stop -t 10 dev3
 is 1 json length compose_exec dev1 muster members -status left
 compose $file down -v
 await_engines
+
+step "the guide's secure cluster"
+ENGINES=${ENGINES:-docker podman podman5} on_both_engines contrib/test/containers/secure.sh "$tmp/image.tar" "$compose_program"
+await_engines
+
+step 'the package on a host with Docker'
+supervise contrib/test/containers/package.sh
 echo 'containers passed'

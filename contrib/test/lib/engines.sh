@@ -2,9 +2,10 @@
 # Runs one script on Docker and on Podman, side by side.
 
 # on_both_engines SCRIPT ARGUMENT...: starts the script twice in the background, with $ENGINE set. await_engines waits for both.
+# ENGINES may also name podman5, for which the script gets ENGINE=podman, and the program of conda-forge in $PODMAN.
 engine_jobs=()
 on_both_engines() {
-  local name
+  local name program
   require dockerd:docker.io podman:podman runc:runc catatonit:catatonit iptables:iptables "$static_busybox" dig:bind9-dnsutils \
     curl:curl jq:jq ip:iproute2 /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
   if ! unshare -m true 2>/dev/null; then
@@ -13,14 +14,27 @@ on_both_engines() {
   fi
   mkdir -p /run/containers
   for name in ${ENGINES:-docker podman}; do
+    program=podman
+    [ "$name" != podman5 ] || { install_podman5 && program=$podman5; }
+
     # All Podmans of a machine keep their leases and the state of their DNS server in /run/containers.
-    ENGINE=$name unshare -m sh -c 'mount -t tmpfs run /run/containers && exec "$@"' sh "$@" > >(sed -u "s/^/$name: /") 2>&1 &
+    ENGINE=${name%5} PODMAN=$program unshare -m sh -c 'mount -t tmpfs run /run/containers && exec "$@"' sh "$@" > >(sed -u "s/^/$name: /") 2>&1 &
     engine_jobs+=($!)
   done
 }
+
+# install_podman5 sets $podman5, unless the user has. Debian has only Podman 4.
+podman5=${PODMAN5:-}
+install_podman5() {
+  [ -z "$podman5" ] || return 0
+  micromamba create -q -y -p "$tmp/podman5" -c conda-forge 'podman>=5.5,<6' >&2 || fail 'micromamba cannot install Podman 5'
+  podman5=$tmp/podman5/bin/podman
+}
+
 await_engines() {
   local job status=0
   for job in "${engine_jobs[@]}"; do wait "$job" || status=1; done
+  engine_jobs=()
   [ $status = 0 ] || fail 'a test on one of the engines'
 }
 

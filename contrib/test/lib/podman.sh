@@ -11,7 +11,7 @@ if ! ip netns add "$namespace" 2>/dev/null; then
   exit 0
 fi
 in_netns=(nsenter "--net=/run/netns/$namespace")
-podman=("${in_netns[@]}" podman --root "$tmp/storage" --runroot "$tmp/run")
+podman=("${in_netns[@]}" "${PODMAN:-podman}" --root "$tmp/storage" --runroot "$tmp/run")
 
 # Without systemd, podman cannot set timers for health checks and warns about it on every call.
 podman() { "${podman[@]}" "$@" 2> >(grep -v 'unable to get systemd connection' >&2); }
@@ -46,6 +46,12 @@ default_subnet="10.77.0.0/16"
 default_ulimits=["nofile=20000:20000","nproc=4096:4096"]
 CONF
 export CONTAINERS_CONF=$tmp/containers.conf
+
+# Podman 5 from conda-forge uses Debian's helpers. Its locks in /dev/shm must not meet those of another version.
+if [ "${PODMAN:-podman}" != podman ]; then
+  export PODMAN_IGNORE_CGROUPSV1_WARNING=1
+  sed -i "/^\[engine\]/a helper_binaries_dir=[\"/usr/lib/podman\", \"/usr/bin\"]\nlock_type=\"file\"\ntmp_dir=\"$tmp/libpod\"" "$CONTAINERS_CONF"
+fi
 
 # busybox_root DIRECTORY: creates the files of a stand-in for Alpine.
 # shellcheck disable=SC2016 # the shell in the container expands these
