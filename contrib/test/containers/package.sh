@@ -41,6 +41,7 @@ open_page integrate/containers.md
 run web1 muster-containers
 run web1 'docker run -d --name shop.1' >/dev/null
 name=v1.nginx.service.consul
+# shellcheck disable=SC2120 # "response" adds arguments
 ask() { call dig @127.0.0.1 -p 8600 +short $name "$@"; }
 is 10.77.0.20 ask
 

@@ -80,7 +80,7 @@ func TestEvaluateSources(t *testing.T) {
 		{"registered", evaluateSources(registered), "ok 1 service from files, 0 services from the HTTP API"},
 		{"current", with(api.AgentSource{Name: "podman", Kind: "containers", Current: true, Services: 3, Error: "reset"}),
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from containers (podman)\n" +
-				"ok the agent watches Podman"},
+				"ok the agent watches Podman, by default only root's containers. Rootless containers and Docker's are not registered"},
 		{"behind", with(api.AgentSource{Name: "consul", Kind: "consul", Since: since, Services: 3, Error: "connection refused"}),
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from consul\n" +
 				"warn not in sync with consul since 2026-11-23T10:00:00Z, so its copies may be out of date: connection refused"},
