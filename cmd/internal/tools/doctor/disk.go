@@ -141,15 +141,12 @@ const (
 	stuckSync = 1500 * time.Millisecond // a server disconnects when a write takes that long
 )
 
-// needsRoot is the reason to skip a check of a directory that is closed to this user.
-const needsRoot = "this user may not use %s: run doctor with sudo to check it"
-
 func (f diskFacts) evaluate() []Finding {
 	switch {
 	case errors.Is(f.err, fs.ErrNotExist):
 		return warn("the agent creates it at its first start, if it has permission", "%s does not exist", f.dir)
 	case errors.Is(f.err, fs.ErrPermission), errors.Is(f.syncErr, fs.ErrPermission):
-		return skip(needsRoot, f.dir)
+		return skipClosed(f.dir)
 	case f.err != nil:
 		return fail("check the disk", "%s: %v", f.dir, f.err)
 	case errors.Is(f.syncErr, syscall.ENOSPC), errors.Is(f.syncErr, syscall.EDQUOT):
@@ -223,7 +220,7 @@ func evaluateFiles(dir string, damaged []string, err error) []Finding {
 	case errors.Is(err, fs.ErrNotExist):
 		return skip("%s does not exist yet", dir)
 	case errors.Is(err, fs.ErrPermission):
-		return skip(needsRoot, dir)
+		return skipClosed(dir)
 	case err != nil:
 		return warn("run doctor as root, or as the agent's user", "not known: %v", err)
 	case len(damaged) > 0:

@@ -256,7 +256,7 @@ func (f snapshotFacts) evaluate(now time.Time) []Finding {
 	case f.dev:
 		return skip("everything is kept in memory")
 	case errors.Is(f.err, fs.ErrPermission):
-		return skip(needsRoot, "their directory")
+		return skipClosed("their directory")
 	case f.err != nil:
 		return warn("run doctor as root, or as the agent's user", "not known: %v", f.err)
 	case f.interval == 0:
