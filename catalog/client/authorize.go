@@ -10,7 +10,7 @@ type Access struct {
 	Resource string // such as "key"
 	Segment  string // the name of the key, service or other object
 	Access   string // "read", "list" or "write"
-	Allow    bool   // set in the result of [Client.Authorize]
+	Allow    bool   `json:",omitempty"` // set in the result of [Client.Authorize]; Consul refuses it in a request
 }
 
 // Authorize asks the agent which kinds of request it would allow this client. It fails with status 401 if ACLs are off.
