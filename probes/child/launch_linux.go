@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +19,7 @@ type launch struct {
 	program string
 	// These are the ends of the pipe for the launcher's report. They are nil if the program is started directly.
 	report, reporter *os.File
+	inherited        []*os.File // copies of the descriptors that come before the report
 }
 
 func newLaunch(args, env []string) (*launch, error) {
@@ -32,13 +34,40 @@ func newLaunch(args, env []string) (*launch, error) {
 		return nil, err
 	}
 
+	if err := l.copyInherited(); err != nil {
+		l.close()
+		return nil, err
+	}
+
+	reportFD := strconv.Itoa(firstExtraFD + len(l.inherited))
 	l.Cmd = &exec.Cmd{
 		Path:       self,
 		Args:       append([]string{launcher.Name}, args...),
-		Env:        append(env, launcher.PathVariable+"="+os.Getenv("PATH")),
-		ExtraFiles: []*os.File{l.reporter}, // it becomes launcher.ReportFD
+		Env:        append(env, launcher.PathVariable+"="+os.Getenv("PATH"), launcher.ReportVariable+"="+reportFD),
+		ExtraFiles: append(l.inherited, l.reporter),
 	}
 	return l, nil
+}
+
+// firstExtraFD is the descriptor that a program gets for the first of exec.Cmd's ExtraFiles.
+const firstExtraFD = 3
+
+// copyInherited keeps the report from taking the place of a descriptor that the program should inherit, as the handler
+// does in `muster watch ... 'cat >&3' 3>FILE`. It stops at the first number that is free for the report. Descriptors
+// above that one are inherited anyway.
+func (l *launch) copyInherited() error {
+	for fd := uintptr(firstExtraFD); ; fd++ {
+		flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0)
+		if err != nil || flags&unix.FD_CLOEXEC != 0 {
+			return nil
+		}
+
+		copied, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0)
+		if err != nil {
+			return os.NewSyscallError("fcntl", err)
+		}
+		l.inherited = append(l.inherited, os.NewFile(uintptr(copied), "inherited"))
+	}
 }
 
 // awaitProgram must be called once after Start. It returns when the program runs or the launcher has ended, with the
@@ -66,5 +95,8 @@ func (l *launch) close() {
 	if l.report != nil {
 		_ = l.report.Close()
 		_ = l.reporter.Close()
+	}
+	for _, f := range l.inherited {
+		_ = f.Close()
 	}
 }

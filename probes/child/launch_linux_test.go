@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -121,15 +122,46 @@ func TestProgramsAreFoundInPath(t *testing.T) {
 
 func TestTheLauncherLeavesNoTrace(t *testing.T) {
 	long := strings.Repeat("x", 10_000)
-	script := `printf '[%s]' "$0" "$@" "${` + launcher.PathVariable + `-unset}"; (echo >&3) 2>/dev/null || echo closed; ulimit -n; exit 127`
+	script := `printf '[%s]' "$0" "$@" "${` + launcher.PathVariable + `-unset}" "$` + launcher.ReportVariable + `"; ` +
+		`(echo >&3) 2>/dev/null || echo closed; ulimit -n; exit 127`
 	args := []string{"/bin/sh", "-c", script, "name", "", "a b\n", long}
 
 	var out bytes.Buffer
 	exit, err := Run(t.Context(), Command{Args: args, Stdout: &out})
 
 	direct, _ := exec.Command(args[0], args[1:]...).Output()
-	if err != nil || exit.Code() != 127 || out.String() != string(direct) || !strings.Contains(out.String(), "[unset]closed") {
+	if err != nil || exit.Code() != 127 || out.String() != string(direct) || !strings.Contains(out.String(), "[unset][]closed") {
 		t.Errorf("got %v, %v and %.60q, want %.60q", exit, err, &out, direct)
+	}
+}
+
+// The test runs itself with more descriptors, as a shell would for `muster watch ... 3>FILE`.
+func TestProgramsInheritDescriptors(t *testing.T) {
+	const secondRun = "with-descriptors" // an argument, because TestMain clears the environment
+	if slices.Contains(os.Args, secondRun) {
+		if _, err := Run(t.Context(), Command{Args: []string{"absent"}}); !errors.Is(err, exec.ErrNotFound) {
+			t.Errorf("a missing program: got %v", err)
+		}
+		if _, err := Run(t.Context(), Command{Args: []string{"/bin/sh", "-c", "echo 3 >&3; echo 4 >&4"}}); err != nil {
+			t.Error(err)
+		}
+		return
+	}
+
+	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+
+	cmd := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$", secondRun)
+	cmd.ExtraFiles = slices.Repeat([]*os.File{file}, 9) // the report gets a number with two digits
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	if got, err := os.ReadFile(file.Name()); string(got) != "3\n4\n" {
+		t.Errorf("the program wrote %q, %v", got, err)
 	}
 }
 

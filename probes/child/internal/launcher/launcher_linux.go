@@ -21,9 +21,10 @@ const (
 	Name = "muster-launcher"
 	// PathVariable must be in a launcher's environment. Its value is the PATH in which to look for the program.
 	PathVariable = "MUSTER_LAUNCHER_PATH"
-	// ReportFD is closed when the program starts. If the program cannot start, the launcher first writes one byte with
-	// the errno, followed by the file that it has tried. No file follows if the program is not in PATH.
-	ReportFD = 3
+	// ReportVariable must be there too. Its value is the number of a descriptor, which is closed when the program starts.
+	// If the program cannot start, the launcher first writes one byte with the errno, followed by the file that it has
+	// tried. No file follows if the program is not in PATH.
+	ReportVariable = "MUSTER_LAUNCHER_REPORT"
 )
 
 // exitNotStarted is what shells use too.
@@ -41,14 +42,26 @@ func init() {
 		return
 	}
 
+	report := reportDescriptor()
+	syscall.CloseOnExec(report)
+
 	file := argumentsFile
 	if err == nil {
 		file, err = launch(args[1:], searchPath)
 	}
 
-	errno, _ := err.(syscall.Errno)                                      // system calls return nothing else
-	_, _ = syscall.Write(ReportFD, append([]byte{byte(errno)}, file...)) // it fails only if the parent is gone
+	errno, _ := err.(syscall.Errno)                                    // system calls return nothing else
+	_, _ = syscall.Write(report, append([]byte{byte(errno)}, file...)) // it fails only if the parent is gone
 	syscall.Exit(exitNotStarted)
+}
+
+// reportDescriptor parses ReportVariable without strconv, which this package may not import.
+func reportDescriptor() (fd int) {
+	digits, _ := syscall.Getenv(ReportVariable)
+	for _, digit := range digits {
+		fd = 10*fd + int(digit-'0')
+	}
+	return fd
 }
 
 // launch replaces this process by a program. It returns only if that fails, with the file that it has tried.
@@ -58,10 +71,11 @@ func launch(args []string, searchPath string) (file string, err error) {
 		return "", syscall.ENOENT
 	}
 
-	if err := syscall.Unsetenv(PathVariable); err != nil {
-		return file, err
+	for _, name := range []string{PathVariable, ReportVariable} {
+		if err := syscall.Unsetenv(name); err != nil {
+			return file, err
+		}
 	}
-	syscall.CloseOnExec(ReportFD)
 
 	return file, withoutEINTR(func() error { return syscall.Exec(file, args, syscall.Environ()) })
 }
