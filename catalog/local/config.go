@@ -61,10 +61,29 @@ func (s *Store) loadConfig(services []catalog.ServiceDefinition, checks []catalo
 		return Diff{}, err
 	}
 	s.finishStartup(waiting, incomplete)
+	s.startWaitingScripts()
 	for _, c := range lost {
 		s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", c.def.ID, "service", c.def.ServiceID)
 	}
 	return d, nil
+}
+
+// startWaitingScripts tells the prober about script checks that an earlier LoadConfig has brought while they were not
+// allowed to run. Their definitions may be unchanged, so no edit would.
+func (s *Store) startWaitingScripts() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	allowed := s.scriptsFromConfig.Load()
+	if allowed && s.scriptsWait {
+		for _, st := range s.states {
+			if st.check.from == fromConfig && len(st.check.def.Args) > 0 {
+				s.markCheck(st.row)
+			}
+		}
+		s.changed.Notify()
+	}
+	s.scriptsWait = !allowed
 }
 
 // DefinitionError says which service or check LoadConfig has refused. One of the IDs is set.

@@ -184,3 +184,18 @@ func TestReloadWarnsOfADoubledDomain(t *testing.T) {
 		t.Errorf("the reload says %q, %v; want %q", reply, err, want)
 	}
 }
+
+// The check's output tells the operator to take this step.
+func TestReloadStartsAScriptThatWasWaiting(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
+	a.write("script.json", `{"service": {"name": "new", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}}`)
+
+	for _, setting := range []string{"enable_script_checks", "enable_local_script_checks"} {
+		a.write("settings.json", `{"`+setting+`": true}`)
+		if _, err := a.Reload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	a.resolves("the script runs although its definition is unchanged", "new.service.consul", "192.0.2.8")
+}
