@@ -20,6 +20,7 @@ func checkWatches(_ context.Context, c *agentInfo) []Finding {
 	}
 
 	report(stats.RepeatableHandlers, "Repair the handler, and run `muster reload`, which runs it again")
-	report(stats.FinalHandlers, "Repair the handler, and write the key or send the event again, because a reload does not repeat this run")
+	report(stats.FinalHandlers, "Repair the handler. Then change the key's value, or send the event again. "+
+		"Neither a reload nor writing the same value repeats this run")
 	return out
 }

@@ -15,7 +15,7 @@ func TestFailedHandlersAreNamed(t *testing.T) {
 
 	for list, remedy := range map[stats.List]string{
 		stats.RepeatableHandlers: "run `muster reload`",
-		stats.FinalHandlers:      "send the event again",
+		stats.FinalHandlers:      "change the key's value, or send the event again",
 	} {
 		info := stats.Values{}
 		info.SetText(list.Item("1"), "the handler has failed")
