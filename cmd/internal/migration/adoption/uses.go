@@ -43,23 +43,25 @@ func (r *Rehearsal) compareUses(ctx context.Context, cfg *config.Config, node st
 		r.Notes = append(r.Notes, "the two agents are not both running with a leader, so what they answer this host's programs is not compared")
 	}
 
-	if err := r.compareWithoutToken(ctx, cfg, consul, agents); err != nil {
-		return err
-	}
+	r.warnIfUnanswered(AboutRequestsWithoutToken, r.compareWithoutToken(ctx, cfg, consul, agents))
 	if consulAnswers {
-		if err := r.findSessions(ctx, agents.Consul, node, consul.ACLsEnabled); err != nil {
-			return fmt.Errorf("list the node's sessions in Consul: %w", err)
-		}
+		r.warnIfUnanswered("sessions", r.findSessions(ctx, agents.Consul, node, consul.ACLsEnabled))
 	}
 	if agents.MusterWithoutToken != nil {
-		if err := r.compareDatacenters(ctx, agents, consul.Datacenter); err != nil {
-			return err
-		}
+		r.warnIfUnanswered("datacenters", r.compareDatacenters(ctx, agents, consul.Datacenter))
 	}
 	if agents.Muster != nil {
-		return r.compareCatalogs(ctx, agents, node)
+		r.warnIfUnanswered("catalog", r.compareCatalogs(ctx, agents, node))
 	}
-	return nil
+	return context.Cause(ctx)
+}
+
+// warnIfUnanswered turns a failed question into a finding that the operator can accept. An agent may refuse a question
+// for good, for example because of http_config.block_endpoints, and its host must still be able to move.
+func (r *Rehearsal) warnIfUnanswered(subject string, err error) {
+	if err != nil {
+		r.warn(subject, "cannot %v. Try again, or check that by hand", err)
+	}
 }
 
 func hasLeader(ctx context.Context, agent *client.Client) bool {
@@ -72,11 +74,11 @@ func hasLeader(ctx context.Context, agent *client.Client) bool {
 func (r *Rehearsal) findSessions(ctx context.Context, consul *client.Client, node string, hasACLs bool) error {
 	answer, err := consul.Raw(ctx, "/v1/session/node/"+node, nil, 16<<20)
 	if err != nil {
-		return err
+		return fmt.Errorf("list the node's sessions in Consul: %w", err)
 	}
 	var sessions []struct{ ID, Name string }
 	if err := json.Unmarshal(answer.Body, &sessions); err != nil {
-		return err
+		return fmt.Errorf("read the node's sessions in Consul: %w", err)
 	}
 
 	for _, s := range sessions {
@@ -132,6 +134,12 @@ func (r *Rehearsal) compareCatalogs(ctx context.Context, agents Agents, node str
 		if slices.Contains(elsewhere, catalog.Fold(name)) {
 			return nil
 		}
+	}
+
+	if agents.Muster.ResultsHidden() {
+		r.Notes = append(r.Notes, "muster shows none of the services on Consul's other hosts, but its token may not read all services. "+
+			"Make sure that you have started the sync or run the import")
+		return nil
 	}
 
 	r.warn("catalog", "muster knows none of the services on Consul's other hosts, such as %q, so this host could not resolve them, "+

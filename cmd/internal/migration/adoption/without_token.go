@@ -67,9 +67,10 @@ func statusOf(err error) int {
 func (r *Rehearsal) compareWithoutToken(ctx context.Context, cfg *config.Config, consul *consulSettings, agents Agents) error {
 	const openRemedy = `set "acl": {"default_policy": "allow"} on all hosts, including the servers, and restart muster`
 	isOpen := !consul.deniesByDefault()
+	musterDenies := cfg.ACL.Enabled && cfg.ACL.DefaultPolicy == "deny" && !cfg.ACL.ReportOnly
 
 	// The running agent may have other settings than the files, and does not have Consul's saved default token yet.
-	if isOpen && cfg.ACL.Enabled && cfg.ACL.DefaultPolicy == "deny" && !r.DefaultToken {
+	if isOpen && musterDenies && !r.DefaultToken {
 		r.lose(AboutRequestsWithoutToken, "Consul allows requests without a token, but muster would refuse them: %s", openRemedy)
 		return nil
 	}
@@ -82,8 +83,11 @@ func (r *Rehearsal) compareWithoutToken(ctx context.Context, cfg *config.Config,
 		return err
 	}
 
+	// Whatever its default policy is, muster refuses everything while it does not know its default token.
+	lacksOnlyImport := consul.ACLsEnabled && !musterDenies && agents.MusterWithoutToken.TokenUnknown()
+
 	const refuses = "Consul allows requests without a token, but muster refuses some of them (%s): %s"
-	if isOpen {
+	if isOpen && !lacksOnlyImport {
 		r.lose(AboutRequestsWithoutToken, refuses, strings.Join(lost, ", "), openRemedy)
 		return nil
 	}
