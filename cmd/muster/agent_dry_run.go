@@ -59,10 +59,10 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 		return console.Usagef(c, "-dry-run needs -adopt-consul DIR. To check only the configuration, use muster validate")
 	}
 	agents, err := s.agentsOfThisHost(c, &cfg)
-	defer agents.Close()
 	if err != nil {
 		return err
 	}
+	defer agents.Close()
 
 	user, err := config.UserOf(cfg.DataDir)
 	if err != nil {

@@ -132,14 +132,19 @@ https_dry_run() {
   local https='https://127.0.0.1:8501 CONSUL_CACERT=/etc/tls/consul-agent-ca.pem'
   shell vault "$(commands vault '-dry-run -config-dir' | sed "s,=127.0.0.1:8500,=$https,")"
 }
+api_ports() { on vault ss -Hltnp | sed -nE 's/.*:(85[01][01]) .*users:\(\("([a-z]+)".*/\1=\2/p'; }
 give_service_file vault vault
 says '*only HTTPS*spare port*Losses: 1*' 1 https_dry_run
+
+# The dry run has printed no ports, so an operator who goes on anyway must get Consul back.
+await_match 0 'the steps refuse' '*Repeat the dry run*' replace_agent vault
+is '8501=consul 8510=muster' api_ports
+
 add_settings vault tls '{"ports": {"https": 8511},
   "tls": {"https": {"cert_file": "/etc/tls/dc1-server-consul-0.pem", "key_file": "/etc/tls/dc1-server-consul-0-key.pem"}}}'
 on vault systemctl restart muster
 wait_for 'the dry run on vault' https_dry_run
 replace_agent vault
-api_ports() { on vault ss -Hltnp | sed -nE 's/.*:(85[01][01]) .*users:\(\("([a-z]+)".*/\1=\2/p'; }
 is 8501=muster api_ports
 on vault curl -sSf --cacert /etc/tls/consul-agent-ca.pem https://127.0.0.1:8501/v1/agent/services | has vault
 
