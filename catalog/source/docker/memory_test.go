@@ -3,6 +3,7 @@ package docker
 import (
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -127,7 +128,7 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 			{Container: running("hidden", ""), Since: time.Now()},
 			{Container: running("runs", ""), Visible: true, Since: time.Now()},
 		}})
-		f.wantAfter(0, "podman left: exits hidden runs")
+		f.wantAfter(headStart, "podman left: exits hidden runs")
 		return p, f
 	}
 
@@ -137,7 +138,7 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 			close(f.exits["exits"])
 			f.wantAfter(0, "podman left: hidden runs")
 			f.wantAfter(59*time.Second, "podman left: hidden runs")
-			f.wantAfter(time.Second, "podman left: runs")
+			f.wantAfter(time.Second-headStart, "podman left: runs")
 			f.wantAfter(time.Hour, "podman left: runs")
 		})
 	})
@@ -152,3 +153,38 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 		})
 	})
 }
+
+// The agent syncs at the first report or failure, and deregisters every container that it has not been told of by then.
+func TestTheFirstReportAfterARestart(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		socket bool
+		want   string
+	}{
+		{"it has a container that was restarted meanwhile", true, "podman: recalled restarted"},
+		{"it comes before the engine's failure", false, "podman left: recalled"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, f := newVirtualPodman(), newFollower(t)
+				p.setHealth("recalled", "")
+				p.setHealth("restarted", "")
+
+				engine := p.engine()
+				if !tc.socket {
+					engine.http.Transport = refusingEngine{}
+				}
+
+				recalled := []Recalled{{Container: running("recalled", ""), Since: time.Now()}}
+				startVirtually(t, WatcherConfig{Engine: engine, Listener: f, RecalledEngine: podman, Recalled: recalled})
+				if got := <-f.reports; got != tc.want {
+					t.Errorf("the first report is %q, want %q", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+type refusingEngine struct{}
+
+func (refusingEngine) RoundTrip(*http.Request) (*http.Response, error) { return nil, os.ErrNotExist }

@@ -7,26 +7,35 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// resume reports the containers that the agent's previous process knew, before the engine is asked.
+// headStart is how long the engine has to list its containers before the recalled ones are reported. The first report
+// deregisters all containers that it lacks, and only the engine knows those that were restarted while the agent was down.
+const headStart = 500 * time.Millisecond
+
+// resume takes over the containers that the agent's previous process knew, before the engine is asked.
 func (w *Watcher) resume() {
 	if w.RecalledEngine == "" {
 		return
 	}
 
-	w.apply(func() {
+	for _, r := range w.Recalled {
+		w.applyInspection(r.Container, time.Time{}) // older than any answer of the engine
+
+		e := w.entry(r.Container.ID)
+		e.confirmBy = r.Since.Add(maxUnconfirmed)
+		if !r.Visible {
+			w.limitWait(r.Container.ID, e)
+		}
+	}
+
+	w.after(w.runCtx, headStart, w.reportRecalled)
+}
+
+// reportRecalled has the recalled containers reported, unless the engine has listed its own.
+func (w *Watcher) reportRecalled() {
+	if w.engine == "" && w.RecalledEngine != "" {
 		w.engine = w.RecalledEngine
 		w.changed = true
-
-		for _, r := range w.Recalled {
-			w.applyInspection(r.Container, time.Time{}) // older than any answer of the engine
-
-			e := w.entry(r.Container.ID)
-			e.confirmBy = r.Since.Add(maxUnconfirmed)
-			if !r.Visible {
-				w.limitWait(r.Container.ID, e)
-			}
-		}
-	})
+	}
 }
 
 // limitWait drops a recalled container unless the engine lists it in time. It is for a container whose process cannot be
