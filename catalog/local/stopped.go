@@ -1,8 +1,10 @@
 package local
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -94,10 +96,24 @@ func (e *edit) maintain(serviceID string, c check) {
 	c.def.ServiceID = serviceID
 	c.container = maintainedOf(e.service(serviceID))
 
-	if e.stoppedCheck(c.def.ID) != nil { // a service ID has only one file for maintenance
-		e.setStopped(c.def.ID, nil)
-	}
+	e.vacate(serviceID)
 	e.putCheck(&c)
+}
+
+// vacate moves the maintenance of a stopped container away from a service ID that another service has taken. Under an ID
+// of its own it can still be listed and ended, and an earlier release does not give it to the other service.
+func (e *edit) vacate(serviceID string) {
+	old := e.stoppedCheck(maintenanceID(serviceID))
+	if old == nil {
+		return
+	}
+
+	moved := *old
+	moved.def.ServiceID = fmt.Sprintf("%.12s:%s", old.container.ID, strings.ReplaceAll(old.container.Port, "/", ":"))
+	moved.def.ID = maintenanceID(moved.def.ServiceID)
+
+	e.setStopped(old.def.ID, nil)
+	e.setStopped(moved.def.ID, &moved)
 }
 
 // resumeMaintenance gives the services of a source the maintenance of their containers. It also binds maintenance to a
@@ -113,6 +129,7 @@ func (e *edit) resumeMaintenance(services map[string]catalog.ServiceDefinition) 
 	}
 
 	for id := range registered {
+		e.vacate(id)
 		if c := e.check(maintenanceID(id)); c != nil && c.from == fromHTTP && c.container.ID == "" {
 			e.maintain(id, *c)
 		}

@@ -34,6 +34,17 @@ func (h *containerHost) run(containers []string) {
 	must(h.t, err)
 }
 
+// forgetContainersOnDisk saves all maintenance as an old release reads it.
+func (h *containerHost) forgetContainersOnDisk() {
+	d := h.store.disk
+	_, checks, err := d.load()
+	must(h.t, err)
+
+	for _, c := range checks {
+		must(h.t, d.write(fileOf(d.checks, c.def.ID), record{Check: &c.def}))
+	}
+}
+
 func (h *containerHost) play(step string) {
 	var err error
 	switch words := strings.Fields(step); words[0] {
@@ -56,6 +67,8 @@ func (h *containerHost) play(step string) {
 	case "old-release": // it saves maintenance without its container
 		def := maintenanceCheck("a", "disk", time.Time{})
 		err = h.store.disk.write(fileOf(h.store.disk.checks, def.ID), record{Check: &def})
+	case "roll-back":
+		h.forgetContainersOnDisk()
 	default:
 		h.t.Fatalf("unknown step %q", step)
 	}
@@ -86,11 +99,13 @@ func TestMaintenanceOfContainers(t *testing.T) {
 		{"and one of the agent", "run a=1, maintain, restart-agent, run a=1", "a"},
 		{"and both", "run a=1, maintain, stop, restart-agent, stop, restart-agent, run a=1", "a"},
 		{"it follows a new name", "run a=1, maintain, run b=1, restart-agent, run a=2 b=1", "b"},
-		{"a new container does not inherit it", "run a=1, maintain, stop, run a=2", ""},
-		{"even if the agent sees no gap", "run a=1, maintain, run a=2", ""},
-		{"or is down meanwhile", "run a=1, maintain, restart-agent, run a=2", ""},
+		{"a new container does not inherit it", "run a=1, maintain, stop, run a=2", "1:80:tcp (stopped)"},
+		{"even if the agent sees no gap", "run a=1, maintain, run a=2", "1:80:tcp (stopped)"},
+		{"or is down meanwhile", "run a=1, maintain, restart-agent, run a=2", "1:80:tcp (stopped)"},
+		{"or goes back to an old release", "run a=1, maintain, run a=2, roll-back, restart-agent, run a=2", ""},
 		{"the old container still has it", "run a=1, maintain, run a=2, drain, end, restart-agent, run a=1", "a"},
-		{"the new one can have its own", "run a=1, maintain, run a=2, maintain, end, restart-agent, run a=2", ""},
+		{"the new one can have its own", "run a=1, maintain, run a=2, maintain, end, restart-agent, run a=2", "1:80:tcp (stopped)"},
+		{"which leaves the old one's alone", "run a=1, maintain, run a=2, maintain, end, restart-agent, run a=1", "a"},
 		{"it can be ended meanwhile", "run a=1, maintain, stop, end, restart-agent, run a=1", ""},
 		{"it stays ended", "run a=1, maintain, stop, run a=1, end, stop, restart-agent, run a=1", ""},
 		{"it expires meanwhile", "run a=1, maintain, stop, expire", ""},
