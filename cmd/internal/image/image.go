@@ -15,6 +15,9 @@ import (
 // at Consul's path, but commands that are run with `docker exec` see the image's default.
 const StateEnv = "MUSTER_IMAGE_STATE"
 
+// AgentEnv is set by the entry point for the agent, and so for the programs that the agent runs, such as script checks.
+const AgentEnv = "MUSTER_IMAGE_AGENT"
+
 // consulStateDirs are the other data directories that the entry point may have chosen.
 var consulStateDirs = []string{"/consul/data", "/consul/data/muster"}
 
@@ -35,8 +38,10 @@ func Sudo(env Env) string {
 
 // EnrolmentDir returns the config directory that init and enroll write in the image, or "" outside it. It is directly
 // below the data directory, and need not exist. root is "/", except in tests.
+//
+// It is also "" for a program that the agent has started. As on a host, such a program gets no token unless it names one.
 func EnrolmentDir(env Env, root string) string {
-	if !Runs(env) {
+	if !Runs(env) || env(AgentEnv) != "" {
 		return ""
 	}
 

@@ -21,10 +21,17 @@ func TestEnrolmentDir(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			got := EnrolmentDir(func(string) string { return tc.state }, root)
+			got := EnrolmentDir(func(name string) string { return map[string]string{StateEnv: tc.state}[name] }, root)
 			if got = filepath.ToSlash(strings.TrimPrefix(got, root)); got != tc.want {
 				t.Errorf("the directory is %q, want %q", got, tc.want)
 			}
 		})
+	}
+}
+
+func TestProgramsOfTheAgentFindNoTokens(t *testing.T) {
+	env := map[string]string{StateEnv: "/var/lib/muster", AgentEnv: "1"}
+	if dir := EnrolmentDir(func(name string) string { return env[name] }, t.TempDir()); dir != "" {
+		t.Errorf("a script check looks for tokens in %s", dir)
 	}
 }
