@@ -3,14 +3,19 @@ package enroll
 import (
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/cmd/internal/image"
+	"muster/cmd/muster/console"
 )
 
-// useImageDirs makes the image's volume the default for -config-dir and -data-dir, because the agent looks there.
+// useImageDirs makes the image's volume the default for -config-dir and -data-dir, because the agent looks there. If the
+// user has mounted a place for the configuration, the files go there instead, and the files in it are read.
 func (s *commandSet) useImageDirs(c *cli.Context) error {
 	dir := s.ImageEnrolmentDir()
 	if dir == "" || c.IsSet("config-dir") {
@@ -22,7 +27,29 @@ func (s *commandSet) useImageDirs(c *cli.Context) error {
 			return err
 		}
 	}
+
+	if _, err := os.Stat(dir); err != nil && isWritableMount(s.HostRoot, console.ConfigDir) {
+		dir = filepath.Join(s.HostRoot, console.ConfigDir)
+	}
 	return c.Set("config-dir", dir)
+}
+
+// isWritableMount reports whether a directory is a mount point in which this user can create files. root is "/", except
+// in tests.
+func isWritableMount(root, dir string) bool {
+	const mountPoint = 4 // the field of a line
+
+	table, _ := os.ReadFile(filepath.Join(root, "/proc/self/mountinfo")) // without it, the volume is the safe choice
+	isAtDir := func(line string) bool {
+		fields := strings.Fields(line)
+		return len(fields) > mountPoint && fields[mountPoint] == dir
+	}
+	if !slices.ContainsFunc(strings.Split(string(table), "\n"), isAtDir) {
+		return false
+	}
+
+	probe, err := os.MkdirTemp(filepath.Join(root, dir), ".probe")
+	return err == nil && os.Remove(probe) == nil
 }
 
 // isImageAgent reports whether the image's entry point starts the agent with this host's files.

@@ -3,6 +3,7 @@
 package enroll
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,6 +36,34 @@ func TestInitInTheImage(t *testing.T) {
 	ticket, err := enroll.ParseTicket(regexp.MustCompile(enroll.TicketPrefix + `\S+`).FindString(out.String()))
 	if want := []string{"server1:8300"}; err != nil || !slices.Equal(ticket.Servers, want) {
 		t.Errorf("the invitation names %v (%v), want %v", ticket.Servers, err, want)
+	}
+}
+
+func TestInitInTheImageUsesAMountedConfigDirectory(t *testing.T) {
+	root := t.TempDir()
+	for name, text := range map[string]string{
+		"proc/self/mountinfo":   "30 20 8:1 /srv/conf /etc/muster.d rw - ext4 /dev/sda1 rw\n",
+		"etc/muster.d/own.json": `{"datacenter": "eu"}`,
+	} {
+		path := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	env := func(name string) string { return map[string]string{image.StateEnv: "/consul/data"}[name] }
+	args := []string{"muster", "init", "-bind", "127.0.0.1", "-node", "n1"}
+
+	var out strings.Builder
+	code := console.Program{Commands: undatedCommands, HostRoot: root}.Run(t.Context(), args, nil, &out, &out, env)
+	if code != 0 || !strings.Contains(out.String(), "first server of eu") {
+		t.Fatalf("exit code %d, or the mounted file was not read:\n%s", code, &out)
+	}
+
+	for _, name := range []string{"etc/muster.d/enrolment.json", "consul/data/founding"} {
+		if _, err := os.Stat(filepath.Join(root, name)); err != nil {
+			t.Errorf("a mount lacks a file: %v", err)
+		}
 	}
 }
 
