@@ -28,6 +28,8 @@ type Recalled struct {
 	Visible   bool // the agent could see its main process
 	// Since is when an agent first went on without the engine's word for it. Further restarts do not extend the wait.
 	Since time.Time `json:",omitzero"`
+
+	hasServices bool // when it was saved
 }
 
 // listing names the containers in the journal. Its field names are stored as JSON keys.
@@ -91,20 +93,34 @@ func (m *memory) recall() (engine string, running []Recalled) {
 	return m.listed.Engine, running
 }
 
-// remember saves the running containers. current says that the engine has confirmed all of them.
-func (m *memory) remember(all map[string]*Container, engine string, current bool) {
+// remember saves the running containers, which have the given services. current says that the engine has confirmed all
+// of them.
+func (m *memory) remember(all map[string]*Container, services []Service, engine string, current bool) {
+	hasServices := map[string]bool{}
+	for _, s := range services {
+		hasServices[s.Container.ID] = true
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for id, c := range all {
 		last := m.known[id]
-		if last.Container == c && (last.Since.IsZero() || !current) {
+		if last.Container == c && last.hasServices == hasServices[id] && last.Since.IsZero() {
+			continue
+		}
+		if last.Container == c && !last.Since.IsZero() && !current { // it is saved as it was recalled
 			continue
 		}
 
+		saved := c.withoutSecrets(m.metaVariables)
+		if !hasServices[id] {
+			saved.dropUnpublished()
+		}
+
 		visible := m.runsIn(id, c.State.Pid)
-		m.known[id] = Recalled{Container: c, Visible: visible}
-		m.containers.Keep(id, Recalled{Container: c.withoutSecrets(m.metaVariables), Visible: visible})
+		m.known[id] = Recalled{Container: c, Visible: visible, hasServices: hasServices[id]}
+		m.containers.Keep(id, Recalled{Container: saved, Visible: visible})
 	}
 
 	for id := range m.known {
@@ -146,4 +162,19 @@ func (c *Container) withoutSecrets(metaVariables []string) *Container {
 		kept.State.Health = &Health{Status: h.Status, Log: h.Log[len(h.Log)-1:]}
 	}
 	return &kept
+}
+
+// dropUnpublished removes the meta and the health check's output from the copy of a container that has no service. The
+// catalog does not get them, so they may be secret.
+func (c *Container) dropUnpublished() {
+	for _, s := range c.settings() {
+		if isMeta(s.key) {
+			delete(c.Config.Labels, s.name)
+			c.Config.Env = slices.DeleteFunc(c.Config.Env, func(v string) bool { return strings.HasPrefix(v, s.name+"=") })
+		}
+	}
+
+	if h := c.State.Health; h != nil {
+		c.State.Health = &Health{Status: h.Status}
+	}
 }

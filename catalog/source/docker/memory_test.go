@@ -49,9 +49,9 @@ func TestWhatIsRecalled(t *testing.T) {
 				}
 
 				before := openMemory(t, dir, "first", "runs", "ends", "stopped")
-				before.remember(all, docker, true)
+				before.remember(all, nil, docker, true)
 				delete(all, "stopped")
-				before.remember(all, docker, true)
+				before.remember(all, nil, docker, true)
 				before.journal.Close()
 				time.Sleep(tc.away)
 
@@ -75,7 +75,7 @@ func TestRestartsDoNotExtendTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		m := openMemory(t, dir, "boot")
-		m.remember(map[string]*Container{"a": running("a", "")}, docker, true)
+		m.remember(map[string]*Container{"a": running("a", "")}, nil, docker, true)
 
 		restart := func(engineAnswers bool) time.Duration {
 			m.journal.Close()
@@ -83,7 +83,7 @@ func TestRestartsDoNotExtendTheWait(t *testing.T) {
 
 			m = openMemory(t, dir, "boot")
 			_, recalled := m.recall()
-			m.remember(map[string]*Container{"a": recalled[0].Container}, docker, engineAnswers)
+			m.remember(map[string]*Container{"a": recalled[0].Container}, nil, docker, engineAnswers)
 			return time.Since(recalled[0].Since)
 		}
 
@@ -98,11 +98,17 @@ func TestTheJournalHasServicesButNoSecrets(t *testing.T) {
 	const labels, variables = `"db.password": "hush", "SERVICE_REGION": "eu"`, `"PASSWORD=hush", "SERVICE_NAME=a", "SERVICE_API_KEY=hush"`
 	all := containersOf(t, fmt.Sprintf(web, labels, variables, published))
 	rules := Rules{Host: "h"}
+
+	ignored := running("ignored", "healthy")
+	ignored.Config = Config{Env: []string{"SERVICE_DB=hush"}, Labels: map[string]string{"SERVICE_IGNORE": "1", "SERVICE_PASSWORD": "hush"}}
+	ignored.State.Health.Log = []HealthLog{{Output: "hush"}}
+	all[ignored.ID] = ignored
+
 	want, _ := rules.Services(all)
 
 	dir := t.TempDir()
 	before := openMemory(t, dir, "boot")
-	before.remember(all, docker, true)
+	before.remember(all, want, docker, true)
 	before.journal.Close()
 
 	text, err := os.ReadFile(filepath.Join(dir, "journal-boot"))
