@@ -240,6 +240,12 @@ func checkHealthChecks(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
+	services, err := c.Agent.AgentServices(ctx, client.Query{})
+	if err != nil {
+		return fail("see the agent's log", "%v", err)
+	}
+	dropStoppedContainers(checks, services)
+
 	critical := 0 // includes maintenance
 	for _, k := range checks {
 		if k.Status == "critical" {

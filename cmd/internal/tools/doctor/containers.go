@@ -1,6 +1,10 @@
 package doctor
 
-import "muster/catalog/api"
+import (
+	"maps"
+
+	"muster/catalog/api"
+)
 
 // watchedEngines says, by the name of the engine that an agent watches, which containers it therefore misses.
 var watchedEngines = map[string]string{
@@ -30,4 +34,13 @@ func evaluateRegisteredPrivatePorts(instances string) []Finding {
 	}
 	return warn("unless only this host looks these services up, publish the port on all addresses, or give the container the label SERVICE_IGNORE=true",
 		"callers on other hosts get a loopback address for these containers, and cannot reach them: %s", instances)
+}
+
+// dropStoppedContainers removes the checks that have no registered service. They are the maintenance of stopped
+// containers, which keeps nothing out of DNS.
+func dropStoppedContainers(checks map[string]api.HealthCheck, services map[string]api.AgentService) {
+	maps.DeleteFunc(checks, func(_ string, k api.HealthCheck) bool {
+		_, registered := services[k.ServiceID]
+		return k.ServiceID != "" && !registered
+	})
 }

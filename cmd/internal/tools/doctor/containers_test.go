@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,5 +29,14 @@ func TestWhatDoctorSaysOfContainers(t *testing.T) {
 		if last.Level != tc.level || !strings.Contains(last.String(), tc.want) {
 			t.Errorf("%s: %v %q, want %v with %q", tc.name, last.Level, last, tc.level, tc.want)
 		}
+	}
+}
+
+func TestStoppedContainersAreNoCriticalChecks(t *testing.T) {
+	checks := map[string]api.HealthCheck{"of the node": {}, "of web": {ServiceID: "web"}, "of a stopped one": {ServiceID: "h:db:5432"}}
+	dropStoppedContainers(checks, map[string]api.AgentService{"web": {}})
+
+	if got, want := slices.Sorted(maps.Keys(checks)), []string{"of the node", "of web"}; !slices.Equal(got, want) {
+		t.Errorf("doctor counts the checks %q, want %q", got, want)
 	}
 }
