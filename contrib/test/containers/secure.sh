@@ -63,11 +63,14 @@ has_no sudo "$tmp/doctor.log" || fail 'doctor advises sudo'
 
 step "clients: with Consul's path, and on a volume that belongs to root, as in a pod"
 client=(--network secure_default -e "MUSTER_INVITATION=$for_clients")
+script='muster members >/tmp/new 2>&1; mv /tmp/new /tmp/result'
+client+=(-e "CONSUL_LOCAL_CONFIG=$(jq -cn --arg script "$script" '{enable_local_script_checks: true, check: {name: "x", interval: "1s", args: ["sh", "-c", $script]}}')")
 install -d -m 2770 -g 8600 "$tmp/pod"
 run moved --hostname moved -v moved:/consul/data "${client[@]}" muster agent -retry-join server
 run pod --hostname pod --group-add 8600 -v "$tmp/pod:/var/lib/muster" "${client[@]}" muster agent -retry-join server
 for name in moved pod; do
   is 'moved pod server1 server2 server3' members alive engine exec $name muster
+  await_match 30 'a script check gets no token' '*No token was sent*' engine exec $name cat /tmp/result
 done
 engine stop moved pod >/dev/null
 engine rm moved pod >/dev/null
