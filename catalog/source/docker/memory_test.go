@@ -3,6 +3,7 @@ package docker
 import (
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -48,9 +49,9 @@ func TestWhatIsRecalled(t *testing.T) {
 				}
 
 				before := openMemory(t, dir, "first", "runs", "ends", "stopped")
-				before.remember(all, docker, true)
+				before.remember(all, nil, docker, true)
 				delete(all, "stopped")
-				before.remember(all, docker, true)
+				before.remember(all, nil, docker, true)
 				before.journal.Close()
 				time.Sleep(tc.away)
 
@@ -74,7 +75,7 @@ func TestRestartsDoNotExtendTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		m := openMemory(t, dir, "boot")
-		m.remember(map[string]*Container{"a": running("a", "")}, docker, true)
+		m.remember(map[string]*Container{"a": running("a", "")}, nil, docker, true)
 
 		restart := func(engineAnswers bool) time.Duration {
 			m.journal.Close()
@@ -82,7 +83,7 @@ func TestRestartsDoNotExtendTheWait(t *testing.T) {
 
 			m = openMemory(t, dir, "boot")
 			_, recalled := m.recall()
-			m.remember(map[string]*Container{"a": recalled[0].Container}, docker, engineAnswers)
+			m.remember(map[string]*Container{"a": recalled[0].Container}, nil, docker, engineAnswers)
 			return time.Since(recalled[0].Since)
 		}
 
@@ -97,11 +98,17 @@ func TestTheJournalHasServicesButNoSecrets(t *testing.T) {
 	const labels, variables = `"db.password": "hush", "SERVICE_REGION": "eu"`, `"PASSWORD=hush", "SERVICE_NAME=a", "SERVICE_API_KEY=hush"`
 	all := containersOf(t, fmt.Sprintf(web, labels, variables, published))
 	rules := Rules{Host: "h"}
+
+	ignored := running("ignored", "healthy")
+	ignored.Config = Config{Env: []string{"SERVICE_DB=hush"}, Labels: map[string]string{"SERVICE_IGNORE": "1", "SERVICE_PASSWORD": "hush"}}
+	ignored.State.Health.Log = []HealthLog{{Output: "hush"}}
+	all[ignored.ID] = ignored
+
 	want, _ := rules.Services(all)
 
 	dir := t.TempDir()
 	before := openMemory(t, dir, "boot")
-	before.remember(all, docker, true)
+	before.remember(all, want, docker, true)
 	before.journal.Close()
 
 	text, err := os.ReadFile(filepath.Join(dir, "journal-boot"))
@@ -127,7 +134,7 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 			{Container: running("hidden", ""), Since: time.Now()},
 			{Container: running("runs", ""), Visible: true, Since: time.Now()},
 		}})
-		f.wantAfter(0, "podman left: exits hidden runs")
+		f.wantAfter(headStart, "podman left: exits hidden runs")
 		return p, f
 	}
 
@@ -137,7 +144,7 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 			close(f.exits["exits"])
 			f.wantAfter(0, "podman left: hidden runs")
 			f.wantAfter(59*time.Second, "podman left: hidden runs")
-			f.wantAfter(time.Second, "podman left: runs")
+			f.wantAfter(time.Second-headStart, "podman left: runs")
 			f.wantAfter(time.Hour, "podman left: runs")
 		})
 	})
@@ -152,3 +159,38 @@ func TestRecalledContainersAndALateEngine(t *testing.T) {
 		})
 	})
 }
+
+// The agent syncs at the first report or failure, and deregisters every container that it has not been told of by then.
+func TestTheFirstReportAfterARestart(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		socket bool
+		want   string
+	}{
+		{"it has a container that was restarted meanwhile", true, "podman: recalled restarted"},
+		{"it comes before the engine's failure", false, "podman left: recalled"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, f := newVirtualPodman(), newFollower(t)
+				p.setHealth("recalled", "")
+				p.setHealth("restarted", "")
+
+				engine := p.engine()
+				if !tc.socket {
+					engine.http.Transport = refusingEngine{}
+				}
+
+				recalled := []Recalled{{Container: running("recalled", ""), Since: time.Now()}}
+				startVirtually(t, WatcherConfig{Engine: engine, Listener: f, RecalledEngine: podman, Recalled: recalled})
+				if got := <-f.reports; got != tc.want {
+					t.Errorf("the first report is %q, want %q", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+type refusingEngine struct{}
+
+func (refusingEngine) RoundTrip(*http.Request) (*http.Response, error) { return nil, os.ErrNotExist }
