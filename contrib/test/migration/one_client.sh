@@ -82,7 +82,7 @@ dry_run_finds_what_would_fail() {
   text=$(commands web1 '-dry-run -config-dir' | sed -n '/CONSUL_HTTP_ADDR/,/-dry-run/{s,/var/lib/consul-copy |,/opt/consul,;p}')
 
   on web1 cp /etc/consul.d/web.hcl /etc/muster.d
-  await_match 0 'the dry run lists all losses' '*web.hcl*cannot read*/opt/consul*cannot read*"db" would be missing*Losses: 3' \
+  await_match 0 'the dry run lists all losses' '*web.hcl*cannot read*/opt/consul*cannot read*"db" would be missing*Losses: 3*' \
     shell web1 "$text"
   on web1 rm /etc/muster.d/web.hcl
 }
