@@ -325,7 +325,7 @@ func TestLog(t *testing.T) {
 	})
 }
 
-// TestLargeCut cuts off a third of the hosts. With -v it prints the times for figures.md.
+// TestLargeCut cuts off a third of the hosts. With -v it prints the times for contrib/bench/studies.md.
 func TestLargeCut(t *testing.T) {
 	type size struct {
 		hosts         int

@@ -126,10 +126,16 @@ func manualPages(t *testing.T) []string {
 	return slices.Concat(glob(t, manualDir+"*.md"), glob(t, manualDir+"*/*.md"))
 }
 
-// pages returns the paths of the README, the manual and the developers' pages.
+// pages returns the paths of the README, the manual, the developers' pages and the pages that the manual refers to.
 func pages(t *testing.T) []string {
 	t.Helper()
-	return slices.Concat(glob(t, repoRoot+"/README.md"), manualPages(t), glob(t, repoRoot+"/contrib/development/*.md"))
+	return slices.Concat(
+		glob(t, repoRoot+"/README.md"),
+		manualPages(t),
+		glob(t, repoRoot+"/contrib/development/*.md"),
+		glob(t, repoRoot+"/contrib/bench/*.md"),
+		glob(t, repoRoot+"/contrib/package/*.md"),
+	)
 }
 
 func glob(t *testing.T, pattern string) []string {
