@@ -60,7 +60,7 @@ func TestDryRunReadsAsTheAgentsUser(t *testing.T) {
 		}
 
 		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": running.Addr},
-			"agent", "-dry-run", "-adopt-consul", in("consul"), "-bind", "127.0.0.1",
+			"agent", "-dry-run", noHTTP, "-adopt-consul", in("consul"), "-bind", "127.0.0.1",
 			"-data-dir", in("data"), "-config-dir", in("muster.d"))
 
 		for _, want := range append(c.want, `service "forgotten" would be missing`, "would have 2 services") {
@@ -92,7 +92,7 @@ func TestDryRunWarnsIfRootCannotActAsTheAgentsUser(t *testing.T) {
 	}
 
 	stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": running.Addr},
-		"agent", "-dry-run", "-adopt-consul", consul, "-bind", "127.0.0.1", "-node", "h1", "-data-dir", data)
+		"agent", "-dry-run", noHTTP, "-adopt-consul", consul, "-bind", "127.0.0.1", "-node", "h1", "-data-dir", data)
 
 	if code != 0 || !strings.Contains(stdout, "Losses: 0") || !strings.Contains(stderr, "Warning: cannot read files as") {
 		t.Errorf("exit code %d, want 0 with a warning and no loss\n%s%s", code, stdout, stderr)

@@ -10,6 +10,9 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
+// noHTTP keeps a dry run from asking a real agent that may run on this machine.
+const noHTTP = "-http-port=-1"
+
 func TestAdoptionDryRun(t *testing.T) {
 	t.Parallel()
 	old := t.TempDir()
@@ -45,7 +48,7 @@ func TestAdoptionDryRun(t *testing.T) {
 	} {
 		data := filepath.Join(t.TempDir(), "data")
 		stdout, stderr, code := consoletest.Run(t, program, "", map[string]string{"CONSUL_HTTP_ADDR": c.consul},
-			"agent", "-dry-run", "-adopt-consul", old, "-bind", "127.0.0.1", "-data-dir", data, "-hcl", c.settings)
+			"agent", "-dry-run", noHTTP, "-adopt-consul", old, "-bind", "127.0.0.1", "-data-dir", data, "-hcl", c.settings)
 		for _, want := range c.want {
 			if code != c.code || !strings.Contains(stdout+stderr, want) {
 				t.Errorf("%s: exit code %d, want %d and %q\n%s%s", c.settings, code, c.code, want, stdout, stderr)

@@ -157,6 +157,9 @@ func TestDamage(t *testing.T) {
 			if len(voters) > 1 && !strings.HasSuffix(name, ".wal") {
 				continue // the number of voters matters only for segments
 			}
+			if filepath.Base(name) == spareFile {
+				continue // it has no content, and each start writes it
+			}
 			for _, d := range damages {
 				t.Run(fmt.Sprint(len(voters), " ", name, " ", d.name), func(t *testing.T) {
 					if len(f.content) < 2 {
