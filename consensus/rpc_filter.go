@@ -94,6 +94,21 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	return conflict
 }
 
+// HasEntriesUpTo implements [raftnet.RPCFilter]. It goes by what raft has loaded, because a snapshot that raft has failed to
+// install is on disk too.
+func (f rpcFilter) HasEntriesUpTo(last logstore.Position) bool {
+	node := f.raft.Load()
+	switch {
+	case node == nil || last.Index > node.LastIndex():
+		return false
+	case last.Index <= node.AppliedIndex():
+		return true // these are committed, and may have left the log
+	}
+
+	var own raft.Log
+	return f.store.Entry(last.Index, &own) == nil && own.Term == last.Term
+}
+
 // senderOf returns the ID and term of the leader that sent an RPC.
 func senderOf(rpc raft.RPC) (id []byte, term uint64) {
 	switch req := rpc.Command.(type) {

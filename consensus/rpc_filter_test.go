@@ -96,17 +96,9 @@ func TestCommitIsLimitedToMatchedEntries(t *testing.T) {
 		c.start(old)
 		m, other := old.raft.Load(), c.others(old)[0]
 		agreed := old.state.Applied()
-		// Send from a new address, which the partition does not cover.
-		stream := raftnet.NewStream(raftnet.StreamConfig{
-			Port: c.net.listen(""), ID: other.cfg.ID, Address: other.cfg.Address,
-			Locate: other.Replica.cfg.Locate, Handshaker: handshaker{other.Replica},
-		})
-		sender := raft.NewNetworkTransportWithLogger(stream, 1, testwait.Timeout, hclog.NewNullLogger())
-		defer stream.Close()
-		defer sender.Close()
 		var resp raft.AppendEntriesResponse
-		err := sender.AppendEntries("", raft.ServerAddress(old.cfg.ID+"@"+old.cfg.Address), &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.ID), Addr: []byte(other.cfg.Address)},
+		err := c.senderFor(other).AppendEntries("", old.target(), &raft.AppendEntriesRequest{
+			RPCHeader: other.header(),
 			Term:      m.CurrentTerm() + 1, PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
 		}, &resp)
 		if err != nil || !resp.Success {
@@ -116,4 +108,25 @@ func TestCommitIsLimitedToMatchedEntries(t *testing.T) {
 			t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)
 		}
 	})
+}
+
+// senderFor returns a transport that sends RPCs in a member's name. It has a new address, which no partition covers.
+func (c *cluster) senderFor(m *member) *raft.NetworkTransport {
+	stream := raftnet.NewStream(raftnet.StreamConfig{
+		Port: c.net.listen(""), ID: m.cfg.ID, Address: m.cfg.Address,
+		Locate: m.Replica.cfg.Locate, Handshaker: handshaker{m.Replica},
+	})
+	sender := raft.NewNetworkTransportWithLogger(stream, 1, testwait.Timeout, hclog.NewNullLogger())
+	c.t.Cleanup(func() { sender.Close() })
+	return sender
+}
+
+// target returns the address at which such a transport reaches the member.
+func (m *member) target() raft.ServerAddress {
+	return raft.ServerAddress(m.cfg.ID + "@" + m.cfg.Address)
+}
+
+// header returns the header of the member's RPCs.
+func (m *member) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(m.cfg.ID), Addr: []byte(m.cfg.Address)}
 }

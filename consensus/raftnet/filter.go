@@ -14,6 +14,8 @@ type RPCFilter interface {
 	// CheckLeaderRPC returns why raft must not get an AppendEntries or InstallSnapshot request, or nil. The sender gets
 	// the error.
 	CheckLeaderRPC(raft.RPC) error
+	// HasEntriesUpTo reports whether raft already has a leader's entries up to last, so that it needs no snapshot of them.
+	HasEntriesUpTo(last logstore.Position) bool
 	// CheckCandidacy returns why this server must not ask for votes with a log that ends at last, or nil.
 	CheckCandidacy(last logstore.Position) error
 }
@@ -35,7 +37,12 @@ func (t *Transport) dispatch(rpc raft.RPC) {
 			return
 		}
 	}
-	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		t.dispatchSnapshot(rpc, req)
+		return
+	case *raft.AppendEntriesRequest:
 		// Raft would commit up to the end of the local log, but only the entries up to this request's are known to
 		// match the leader's.
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastIndexOf(req))
