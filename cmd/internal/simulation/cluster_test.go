@@ -438,8 +438,14 @@ func (l *runLog) write(prefix string, line []byte) {
 	if l.alarm == "" && !bytes.HasPrefix(line, []byte("INF")) && alarming.Match(line) {
 		l.alarm = prefix + " " + string(line)
 	}
-	if !l.closed {
-		fmt.Fprintf(&l.text, "%s %-4s %.700s\n", time.Now().Format("15:04:05.000"), prefix, bytes.TrimSpace(line))
+	if l.closed {
+		return
+	}
+
+	text := fmt.Sprintf("%s %-4s %.700s\n", time.Now().Format("15:04:05.000"), prefix, bytes.TrimSpace(line))
+	l.text.WriteString(text)
+	if *printLog {
+		fmt.Print(text)
 	}
 }
 

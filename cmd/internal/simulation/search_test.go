@@ -31,6 +31,7 @@ var (
 	seedCount  = flag.Uint64("seeds", 1, "how many seeds TestSearch tries at least")
 	shrinkTime = flag.Duration("shrink", 2*time.Minute, "how long to shorten a plan that fails")
 	reachDir   = flag.String("reach", "", "a directory in which TestSearch and TestScenarios save what they have reached, for TestReach")
+	printLog   = flag.Bool("print-log", false, "print the agents' log as it is written, so that it survives a panic")
 	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
 )
 
