@@ -13,8 +13,14 @@ fi
 in_netns=(nsenter "--net=/run/netns/$namespace")
 podman=("${in_netns[@]}" "${PODMAN:-podman}" --root "$tmp/storage" --runroot "$tmp/run")
 
-# Without systemd, podman cannot set timers for health checks and warns about it on every call.
-podman() { "${podman[@]}" "$@" 2> >(grep -v 'unable to get systemd connection' >&2); }
+# Without systemd, podman cannot set timers for health checks and warns about it. The filter for that warning may write
+# after podman has ended. Tests read the errors of "exec" and "logs" at once, so those two are not filtered.
+podman() {
+  case $1 in
+    exec | logs) "${podman[@]}" "$@" ;;
+    *) "${podman[@]}" "$@" 2> >(grep -v 'unable to get systemd connection' >&2) ;;
+  esac
+}
 netns_dig() { "${in_netns[@]}" dig +tries=1 +time=2 "$@"; }
 
 remove_podman() {
