@@ -109,6 +109,17 @@ func (f rpcFilter) HasEntriesUpTo(last logstore.Position) bool {
 	return f.store.Entry(last.Index, &own) == nil && own.Term == last.Term
 }
 
+// SnapshotAfter implements [raftnet.RPCFilter].
+func (f rpcFilter) SnapshotAfter(index uint64) (snapshot uint64, ok bool) {
+	node := f.raft.Load()
+	if node == nil || index >= node.AppliedIndex() { // the usual case, which must not read the disk
+		return 0, false
+	}
+
+	snapshot = f.store.Backend().NewestSnapshot().Index
+	return snapshot, index < snapshot && snapshot <= node.AppliedIndex()
+}
+
 // senderOf returns the ID and term of the leader that sent an RPC.
 func senderOf(rpc raft.RPC) (id []byte, term uint64) {
 	switch req := rpc.Command.(type) {

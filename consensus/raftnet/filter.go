@@ -16,6 +16,8 @@ type RPCFilter interface {
 	CheckLeaderRPC(raft.RPC) error
 	// HasEntriesUpTo reports whether raft already has a leader's entries up to last, so that it needs no snapshot of them.
 	HasEntriesUpTo(last logstore.Position) bool
+	// SnapshotAfter returns the index of the local snapshot, if raft has loaded it and it ends after index.
+	SnapshotAfter(index uint64) (snapshot uint64, ok bool)
 	// CheckCandidacy returns why this server must not ask for votes with a log that ends at last, or nil.
 	CheckCandidacy(last logstore.Position) error
 }
@@ -46,6 +48,9 @@ func (t *Transport) dispatch(rpc raft.RPC) {
 		// Raft would commit up to the end of the local log, but only the entries up to this request's are known to
 		// match the leader's.
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastIndexOf(req))
+		if snapshot, ok := t.cfg.Filter.SnapshotAfter(req.PrevLogEntry); ok {
+			skipEntriesUpTo(snapshot, req)
+		}
 	}
 	t.deliver(rpc)
 }

@@ -3,6 +3,7 @@ package raftnet
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -54,4 +55,20 @@ func acknowledgeSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	}
 
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term, Success: true}, nil)
+}
+
+// skipEntriesUpTo removes from a request the entries that the local snapshot covers.
+//
+// The log may no longer have them. Raft would then reject the request, and the leader would go back until it sent an older
+// snapshot, which changes nothing. If the request starts at entry 1, raft would even append it to an empty log, and the
+// entry after the snapshot could not follow.
+func skipEntriesUpTo(snapshot uint64, req *raft.AppendEntriesRequest) {
+	if lastIndexOf(req) < snapshot { // only a heartbeat remains
+		req.PrevLogEntry, req.PrevLogTerm, req.Entries, req.LeaderCommitIndex = 0, 0, nil, 0
+		return
+	}
+
+	if i := slices.IndexFunc(req.Entries, func(l *raft.Log) bool { return l.Index == snapshot }); i >= 0 {
+		req.PrevLogEntry, req.PrevLogTerm, req.Entries = snapshot, req.Entries[i].Term, req.Entries[i+1:]
+	}
 }
