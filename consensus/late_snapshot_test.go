@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"io"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,6 +54,24 @@ func (s sentSnapshot) send(t *testing.T, sender *raft.NetworkTransport, to *memb
 	if err := sender.InstallSnapshot("", to.target(), &s.request, &response, data); err != nil || !response.Success {
 		t.Errorf("the snapshot at %d was refused: %+v, %v", s.request.LastLogIndex, response, err)
 	}
+}
+
+// sendAround delivers a snapshot slowly, and runs another request while raft waits for the snapshot's data.
+func (s sentSnapshot) sendAround(t *testing.T, sender *raft.NetworkTransport, to *member, another func()) {
+	t.Helper()
+
+	var requests sync.WaitGroup
+	data, feed := io.Pipe()
+	requests.Go(func() { s.send(t, sender, to, data) })
+	synctest.Wait()
+	requests.Go(another)
+	synctest.Wait()
+
+	if _, err := feed.Write(s.data); err != nil {
+		t.Error(err)
+	}
+	feed.Close()
+	requests.Wait()
 }
 
 // The leader has given up on a snapshot, and the network delivers it after the follower has got later entries.
@@ -109,17 +128,9 @@ func TestLateSnapshotArrivesWhileANewerOneIsInstalled(t *testing.T) {
 		c.put(nil, "newer")
 		newer := c.takeSnapshot(leader)
 
-		slowly, feed := io.Pipe()
-		go newer.send(t, c.senderFor(leader), follower, slowly)
-		synctest.Wait()
-		go older.send(t, c.senderFor(leader), follower, bytes.NewReader(older.data))
-		synctest.Wait()
-
-		if _, err := feed.Write(newer.data); err != nil {
-			t.Fatal(err)
-		}
-		feed.Close()
-		synctest.Wait()
+		newer.sendAround(t, c.senderFor(leader), follower, func() {
+			older.send(t, c.senderFor(leader), follower, bytes.NewReader(older.data))
+		})
 
 		expectKeys(t, follower.state, "older", "newer")
 	})

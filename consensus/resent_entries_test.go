@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bytes"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -46,25 +45,26 @@ func TestFollowerCatchesUpWhenItsSnapshotIsNewerThanTheLeaders(t *testing.T) {
 	})
 }
 
-// The leader has given up on the first entries for a new server, and the network delivers them after a snapshot.
-func TestFirstEntriesArriveAfterASnapshot(t *testing.T) {
+// The leader has given up on the first entries for a new server, and the network delivers them while that server installs
+// a snapshot.
+func TestFirstEntriesArriveDuringASnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 3)
 		leader := c.leader()
 		joiner := c.add(t.TempDir())
-		sender := c.senderFor(leader)
 
 		var first raft.Log
 		if err := leader.store.Entry(1, &first); err != nil {
 			t.Fatal(err)
 		}
 		snapshot := c.takeSnapshot(leader)
-		snapshot.send(t, sender, joiner, bytes.NewReader(snapshot.data))
-
 		late := raft.AppendEntriesRequest{RPCHeader: leader.header(), Term: snapshot.request.Term, Entries: []*raft.Log{&first}}
-		if err := sender.AppendEntries("", joiner.target(), &late, &raft.AppendEntriesResponse{}); err != nil {
-			t.Fatal(err)
-		}
+
+		snapshot.sendAround(t, c.senderFor(leader), joiner, func() {
+			if err := c.senderFor(leader).AppendEntries("", joiner.target(), &late, &raft.AppendEntriesResponse{}); err != nil {
+				t.Error(err)
+			}
+		})
 
 		if err := leader.AddServer(testwait.Context(t), Server{ID: joiner.cfg.ID, Address: joiner.cfg.Address}); err != nil {
 			t.Fatal(err)

@@ -94,8 +94,8 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	return conflict
 }
 
-// HasEntriesUpTo implements [raftnet.RPCFilter]. It goes by what raft has loaded, because a snapshot that raft has failed to
-// install is on disk too.
+// HasEntriesUpTo implements [raftnet.RPCFilter]. It asks raft and not the snapshot store, because the store also has a
+// snapshot that raft has failed to install.
 func (f rpcFilter) HasEntriesUpTo(last logstore.Position) bool {
 	node := f.raft.Load()
 	switch {

@@ -43,16 +43,14 @@ func (t *Transport) dispatch(rpc raft.RPC) {
 	switch req := rpc.Command.(type) {
 	case *raft.InstallSnapshotRequest:
 		t.dispatchSnapshot(rpc, req)
-		return
 	case *raft.AppendEntriesRequest:
 		// Raft would commit up to the end of the local log, but only the entries up to this request's are known to
 		// match the leader's.
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastIndexOf(req))
-		if snapshot, ok := t.cfg.Filter.SnapshotAfter(req.PrevLogEntry); ok {
-			skipEntriesUpTo(snapshot, req)
-		}
+		t.dispatchEntries(rpc, req)
+	default:
+		t.deliver(rpc)
 	}
-	t.deliver(rpc)
 }
 
 func (t *Transport) deliver(rpc raft.RPC) {
