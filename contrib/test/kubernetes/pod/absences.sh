@@ -31,11 +31,14 @@ cut_off() {
   podman exec n2 iptables -w "$1" OUTPUT -d "${address[$server]},${address[db1]}" -j DROP
 }
 
+# has_saved NAME: the agent's saved catalog has this name. After a header, the file's rows are a Zstandard stream.
+has_saved() { in_agent cat /var/lib/muster/view/dc1 | perl -0777 -pe 's/.*?(?=\x28\xb5\x2f\xfd)//s' | zstd -dcf | has -a "$1"; }
+
 change_gossip_key() { await 60 'a new gossip key' manage keyring -rotate; }
 
 step 'without servers the agent answers, also after a reboot'
 follows first
-await 90 'the saved copy' in_agent grep -rq first /var/lib/muster/view
+await 90 'the saved copy' has_saved first
 podman exec "$server" systemctl stop muster
 cut_power n2
 restore_power n2

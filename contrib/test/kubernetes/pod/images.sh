@@ -10,7 +10,7 @@ share=$tmp/share
 
 # install_programs sets $programs. $KUBERNETES_BIN may name a directory that has them already.
 install_programs() {
-  require tini-static:tini dnsmasq:dnsmasq-base openssl:openssl
+  require tini-static:tini dnsmasq:dnsmasq-base openssl:openssl zstd:zstd
 
   programs=${KUBERNETES_BIN:-$tmp/conda/bin}
   [ -n "${KUBERNETES_BIN:-}" ] ||
