@@ -205,7 +205,11 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 	possibly := func(s state) bool { return selected(s) && (s.healthy(at.OnlyPassing) || mayKeep && s.critical()) }
 	e.Exists, e.Absent = oneAlways(instances, surely), q.Kind == ServiceName && !oneSometimes(instances, possibly)
 	e.Exists = e.Exists || (in != stale && w.staysFilled(q))
-	surely, possibly = yieldToBetter(instances, surely, possibly) // that empties no name
+
+	// The rules for yielding empty no name, and also apply to an instance that a guard keeps.
+	inByStatus := surely
+	surely = func(s state) bool { return inByStatus(s) && !s.mayYield }
+	surely, possibly = yieldToBetter(instances, surely, possibly)
 	e.TTLs = ttlsOf(instances, surely, possibly)
 
 	// yield leaves an instance out if one that precedes it is in, and counts.

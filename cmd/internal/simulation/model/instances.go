@@ -296,6 +296,7 @@ type state struct {
 	unproven    bool   // it may fail a new check, and has passed none
 	grade       grade
 	outOfReach  bool // an agent with prefer_reachable may leave it out
+	mayYield    bool // its agent may be alive without reaching a server, so it may yield to other instances
 }
 
 // statuses returns what the checks of a node may say together.
@@ -366,6 +367,7 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 						way.maintenance = own || held
 						way.onlyHeld = held && !own
 						way.outOfReach = n.mayBeOutOfReach()
+						way.mayYield = n.hasAgent && n.up.may(in, true) && n.up.may(in, false)
 
 						ways = append(ways, way)
 					}

@@ -72,6 +72,34 @@ func TestExpectations(t *testing.T) {
 	})
 }
 
+// In bad weather, an agent may have lost the servers and a lock. Its instance then yields the tag, even if a guard keeps it.
+func TestKeptInstanceMayYieldInBadWeather(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New(AnswerAll)
+		db := &Definition{ID: "db", Service: GuardedService, Tags: []string{"v1"}, Interval: time.Second}
+		w.Started(Host{Label: "s1", Node: "s1", Server: true, Datacenter: Home})
+		w.Started(Host{Label: "c1", Node: "c1", Datacenter: Home, Address: "10.0.0.1"})
+		w.Registered("c1", OwnNode{}, map[string]Registration{"db": {Definition: db, Status: Critical}})
+
+		for _, step := range []struct {
+			calm bool
+			want string // must, may, and whether the name surely exists
+		}{
+			{true, "[10.0.0.1] [10.0.0.1] true"},
+			{false, "[] [10.0.0.1] true"},
+		} {
+			w.Weather(step.calm)
+			time.Sleep(time.Minute)
+			w.Advance()
+
+			e := w.Expect("s1", Question{Kind: TagName, Datacenter: Home, Subject: GuardedService, Tags: "v1", Type: "A"})
+			if got := fmt.Sprint(e.Must, " ", e.May, " ", e.Exists); got != step.want {
+				t.Errorf("calm %t: %s, want %s", step.calm, got, step.want)
+			}
+		}
+	})
+}
+
 func TestRights(t *testing.T) {
 	r := Rights{"node_prefix:": "read", "node_prefix:c": "deny", "node:c1": "read", "operator": "read"}
 	for _, c := range []struct {
