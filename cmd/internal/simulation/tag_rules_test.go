@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
+	"muster/cmd/internal/simulation/workload"
 )
 
 // tagRules returns the rules of an instance. One follows the lock of a host.
@@ -53,11 +54,13 @@ var challenges = map[string]struct {
 	lasts          time.Duration
 	resigns, moves bool
 	failsOver      bool // during the fault the holder resigns, the rival is promoted, and the holder claims the tag again
+	losesLock      bool // a session on the holder's host expires during the fault, while it has a lock
 }{
 	"blip":        {lasts: 2500 * time.Millisecond},
 	"outage":      {cut: "servers", lasts: 36 * time.Second},
 	"failover":    {cut: "servers", lasts: 20 * time.Second, failsOver: true},
 	"blocked":     {onlyTCP: true, lasts: 30 * time.Second},
+	"lost-lock":   {onlyTCP: true, lasts: 40 * time.Second, losesLock: true, moves: true},
 	"absence":     {lasts: model.DeathTime + model.GraceTime + 2*time.Second, moves: true},
 	"resignation": {onlyTCP: true, lasts: 30 * time.Second, resigns: true, moves: true},
 }
@@ -84,7 +87,17 @@ func (c *cluster) challenge(s plan.Step) bool {
 	if !holds() {
 		return false
 	}
+
+	// The workload takes locks on the holder's host, and the loss of one would move the tag.
+	if fault.onlyTCP && c.stopWorkload() != nil {
+		defer c.startWorkload()
+		c.observe(workload.SessionLifetime)
+	}
+
 	c.observe(model.DeathTime) // the rival's promotion comes well before the fault
+	if fault.losesLock {
+		h.abandonLock()
+	}
 	if fault.onlyTCP {
 		c.drop(plan.Step{At: h.Label, To: "servers", Name: "tcp"})
 		c.drop(plan.Step{At: "servers", To: h.Label, Name: "tcp"})
@@ -110,6 +123,13 @@ func (c *cluster) challenge(s plan.Step) bool {
 		broken("a tag moves only with its role", "%s on %s has it during the %s: %t, and afterwards: %t", s.Instance, h.Label, s.Value, during, after)
 	}
 	return true
+}
+
+// abandonLock takes a lock with a session that nobody renews, and that therefore expires after 20 s.
+func (h *host) abandonLock() {
+	session, err := decode[struct{ ID string }](h.demand("PUT", "/v1/session/create", `{"TTL": "10s", "Behavior": "delete"}`))
+	must(err)
+	h.demand("PUT", "/v1/kv/locks/abandoned?acquire="+session.ID, "")
 }
 
 // reportRole sends the heartbeat of an instance's exclusive tag, and reports whether the agent has taken it.

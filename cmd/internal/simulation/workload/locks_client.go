@@ -16,6 +16,8 @@ const (
 	lockKeys = 2
 	// lockTTL is the minimum session TTL.
 	lockTTL = 10 * time.Second
+	// SessionLifetime is how long a session of the workload may outlast [Run.Stop].
+	SessionLifetime = 2 * lockTTL
 )
 
 // contender is a client that acquires locks, holds them briefly, and gives them up in several ways.
