@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 Raft still reads the field Leader if a header has no address, so a heartbeat must pass it on.
+
 package raftnet
 
 import (
