@@ -66,12 +66,15 @@ func (t *Transport) dispatchEntries(rpc raft.RPC, req *raft.AppendEntriesRequest
 // skipEntriesUpTo removes from a request the entries up to an index.
 func skipEntriesUpTo(index uint64, req *raft.AppendEntriesRequest) {
 	if lastIndexOf(req) < index { // only a heartbeat remains
-		req.PrevLogEntry, req.PrevLogTerm, req.Entries, req.LeaderCommitIndex = 0, 0, nil, 0
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
+		req.Entries = nil
+		req.LeaderCommitIndex = 0
 		return
 	}
 
 	if i := slices.IndexFunc(req.Entries, func(l *raft.Log) bool { return l.Index == index }); i >= 0 {
-		req.PrevLogEntry, req.PrevLogTerm, req.Entries = index, req.Entries[i].Term, req.Entries[i+1:]
+		req.PrevLogEntry, req.PrevLogTerm = index, req.Entries[i].Term
+		req.Entries = req.Entries[i+1:]
 	}
 }
 
