@@ -26,6 +26,7 @@ type fsm struct {
 	onApplied   func(logstore.Position) // optional; gets the last applied entry before any caller gets a result
 
 	configIndex atomic.Uint64 // index of the last applied raft configuration
+	loads       atomic.Uint64 // how often it has begun to load a snapshot
 
 	mu          sync.Mutex        // held while the state changes
 	delivered   logstore.Position // the last entry that raft delivered; the term is 0 after a snapshot
@@ -180,7 +181,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	case f.delivered.Index < f.state.Applied():
 		return nil, errAhead
 	}
-	return fsmSnapshot{view: f.state.Snapshot(), host: f.host}, nil
+	return ownSnapshot{fsmSnapshot{view: f.state.Snapshot(), host: f.host}, f, f.loads.Load()}, nil
 }
 
 // errAhead refuses a snapshot while the state is ahead of raft after a restart. Raft would label the snapshot with its
@@ -210,9 +211,32 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s fsmSnapshot) Release() {}
 
+// ownSnapshot is a snapshot that a running server takes. While it is written, the server may install a newer one, which
+// comes from the leader or from a user's restore.
+type ownSnapshot struct {
+	fsmSnapshot
+	machine *fsm
+	loads   uint64 // the value of machine.loads when the snapshot began
+}
+
+var errOvertaken = errors.New("a newer snapshot was installed in the meantime")
+
+// Persist implements raft.FSMSnapshot. It fails if the snapshot was overtaken, because raft would take it for the newest.
+// Raft would then forget the entries that only the newer snapshot has.
+func (s ownSnapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.fsmSnapshot.Persist(sink); err != nil {
+		return err
+	}
+	if s.machine.loads.Load() != s.loads {
+		return errOvertaken
+	}
+	return nil
+}
+
 // Restore implements raft.FSM. An ordinary snapshot keeps the index in its own header, which can be slightly below
 // raft's. No-ops and barriers are not part of the state, and all replicas must end up at the same index.
 func (f *fsm) Restore(rc io.ReadCloser) error {
+	f.loads.Add(1)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer rc.Close()

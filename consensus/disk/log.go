@@ -141,12 +141,18 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if !errors.Is(err, raft.ErrLogNotFound) || l.snapshots == nil {
 		return err
 	}
+	return getStub(l.snapshots.newest.Load(), index, log)
+}
+
+// getStub returns a stub for the entry at index if a snapshot ends with that entry, and otherwise raft.ErrLogNotFound.
+func getStub(snapshot *position, index uint64, log *raft.Log) error {
 	// No stub for entry 1: a leader sends it without reading the entry before, so it would replicate the stub.
-	if last := l.snapshots.newest.Load(); last != nil && last.index == index && index > 1 {
-		*log = raft.Log{Index: index, Term: last.term, Type: raft.LogNoop}
-		return nil
+	if snapshot == nil || snapshot.index != index || index == 1 {
+		return raft.ErrLogNotFound
 	}
-	return err
+
+	*log = raft.Log{Index: index, Term: snapshot.term, Type: raft.LogNoop}
+	return nil
 }
 
 // StoreLog implements raft.LogStore.

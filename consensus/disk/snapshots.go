@@ -237,8 +237,19 @@ func (s *sink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	s.store.newest.Store(&s.last)
+	s.store.recordFinished(&s.last)
 	return s.store.repairMeta(s.dir)
+}
+
+// recordFinished makes a finished snapshot the newest, unless another covers more entries. A follower that is still writing
+// its own snapshot may install a newer one from the leader.
+func (s *Snapshots) recordFinished(last *position) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if newest := s.newest.Load(); newest == nil || last.index >= newest.index {
+		s.newest.Store(last)
+	}
 }
 
 // List implements raft.SnapshotStore.

@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -11,6 +12,9 @@ import (
 // written, and loses the previous one if that is cancelled.
 type memorySnapshots struct {
 	newest atomic.Pointer[raft.InmemSnapshotStore]
+
+	mu    sync.Mutex
+	index uint64 // of the newest snapshot
 }
 
 // NewMemorySnapshots returns a snapshot store without a disk.
@@ -27,7 +31,7 @@ func (m *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	if err != nil {
 		return nil, err
 	}
-	return &memorySink{SnapshotSink: sink, into: next, owner: m}, nil
+	return &memorySink{SnapshotSink: sink, into: next, index: index, owner: m}, nil
 }
 
 // List implements raft.SnapshotStore.
@@ -38,10 +42,22 @@ func (m *memorySnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	return m.newest.Load().Open(id)
 }
 
+// publish makes a finished snapshot the newest, unless another covers more entries.
+func (m *memorySnapshots) publish(snapshot *raft.InmemSnapshotStore, index uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if index >= m.index {
+		m.index = index
+		m.newest.Store(snapshot)
+	}
+}
+
 // memorySink publishes its snapshot at the first Close, unless it was cancelled.
 type memorySink struct {
 	raft.SnapshotSink
 	into  *raft.InmemSnapshotStore
+	index uint64
 	owner *memorySnapshots
 	ended bool
 }
@@ -50,7 +66,7 @@ type memorySink struct {
 func (s *memorySink) Close() error {
 	if !s.ended {
 		s.ended = true
-		s.owner.newest.Store(s.into)
+		s.owner.publish(s.into, s.index)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ func TestMemorySnapshotCountsOnceComplete(t *testing.T) {
 		{1, raft.SnapshotSink.Close, 0, 1},
 		{2, raft.SnapshotSink.Cancel, 1, 1},
 		{3, raft.SnapshotSink.Close, 1, 3},
+		{2, raft.SnapshotSink.Close, 3, 3},
 	} {
 		sink, err := b.Snapshots.Create(raft.SnapshotVersionMax, tc.index, 1, raft.Configuration{}, 0, nil)
 		if err != nil {
