@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hashicorp/raft"
-
 	"muster/catalog/pkg/testwait"
 )
 
@@ -71,21 +69,7 @@ func TestFollowerAcceptsAnEntryTwiceAfterItsSnapshotWasOvertaken(t *testing.T) {
 		c.overtakeSnapshot(follower, func() { newer.send(t, c.senderFor(leader), follower, bytes.NewReader(newer.data)) })
 
 		c.put(nil, "unanswered")
-		var entry raft.Log
-		if err := leader.store.Entry(newer.request.LastLogIndex+1, &entry); err != nil {
-			t.Fatal(err)
-		}
-		request := raft.AppendEntriesRequest{
-			RPCHeader: leader.header(), Term: newer.request.Term,
-			PrevLogEntry: newer.request.LastLogIndex, PrevLogTerm: newer.request.LastLogTerm, Entries: []*raft.Log{&entry},
-		}
-
-		for _, attempt := range []string{"first", "second"} {
-			var response raft.AppendEntriesResponse
-			if err := c.senderFor(leader).AppendEntries("", follower.target(), &request, &response); err != nil || !response.Success {
-				t.Fatalf("the %s attempt was refused (error: %v)", attempt, err)
-			}
-		}
+		c.sendNextEntryTwice(newer, leader, follower)
 
 		c.isolate(follower, false)
 		c.put(nil, "afterwards")
@@ -111,7 +95,7 @@ func TestLateSnapshotChangesNothingAfterOwnSnapshotWasOvertaken(t *testing.T) {
 }
 
 // A restore takes the index right after the leader's own snapshot. A follower that has missed it must get the restored
-// snapshot, and not the stub that the leader's log returns for that index.
+// snapshot, and not an empty entry at that index.
 func TestRestoreThatOvertakesASnapshotReachesEveryMember(t *testing.T) {
 	withSlowCluster(t, func(t *testing.T, c slowCluster) {
 		leader := c.leader()

@@ -231,7 +231,8 @@ func (r *Replica) startRaft() (node *raft.Raft, err error) {
 		}
 	}()
 	transport := r.transport.Borrow(r.store.MarkRaftRunning)
-	node, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.store, r.store, r.store.Backend().Snapshots, transport)
+	logs := stubbedLog{r.store, r}
+	node, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, logs, r.store, r.store.Backend().Snapshots, transport)
 	switch {
 	case err != nil && machine.snapshotErr != nil:
 		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.snapshotErr)

@@ -116,8 +116,12 @@ func (f rpcFilter) SnapshotAfter(index uint64) (snapshot uint64, ok bool) {
 		return 0, false
 	}
 
-	snapshot = f.store.Backend().NewestSnapshot().Index
-	return snapshot, index < snapshot && snapshot <= node.AppliedIndex()
+	end, err := f.appliedSnapshot(node)
+	if err != nil {
+		f.raftLog.Warn("cannot list the snapshots, so resent entries may be rejected", "error", err)
+		return 0, false
+	}
+	return end.Index, index < end.Index
 }
 
 // senderOf returns the ID and term of the leader that sent an RPC.

@@ -123,36 +123,20 @@ func (c *checkedLog) seal(full types.SegmentInfo) error {
 // Close closes the log and the stable store.
 func (l *Log) Close() error { return errors.Join(l.WAL.Close(), l.meta.Close(), l.highWater.Close()) }
 
-// GetLog implements raft.LogStore. If the log starts right after a snapshot, it returns a stub for the snapshot's last
-// entry, because a follower compares that entry's term with the leader's. Without the stub, raft 1.7.3 would reject
-// resent entries forever.
+// GetLog implements raft.LogStore.
 func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if l.cache.get(index, log) {
 		return nil
 	}
+
 	first, err := l.FirstIndex()
-	switch {
-	case err != nil:
-	case index < first: // raft-wal still returns entries removed from the start of its last segment
-		err = raft.ErrLogNotFound
-	default:
-		err = l.WAL.GetLog(index, log)
-	}
-	if !errors.Is(err, raft.ErrLogNotFound) || l.snapshots == nil {
+	if err != nil {
 		return err
 	}
-	return getStub(l.snapshots.newest.Load(), index, log)
-}
-
-// getStub returns a stub for the entry at index if a snapshot ends with that entry, and otherwise raft.ErrLogNotFound.
-func getStub(snapshot *position, index uint64, log *raft.Log) error {
-	// No stub for entry 1: a leader sends it without reading the entry before, so it would replicate the stub.
-	if snapshot == nil || snapshot.index != index || index == 1 {
+	if index < first { // raft-wal still returns entries removed from the start of its last segment
 		return raft.ErrLogNotFound
 	}
-
-	*log = raft.Log{Index: index, Term: snapshot.term, Type: raft.LogNoop}
-	return nil
+	return l.WAL.GetLog(index, log)
 }
 
 // StoreLog implements raft.LogStore.

@@ -29,7 +29,7 @@ func (l *Log) MissingFile() string {
 	return ""
 }
 
-// dataFiles returns the paths of the segments, and of the state in the newest snapshot.
+// dataFiles returns the paths of the segments, and of the state in the last snapshot that was written.
 func (l *Log) dataFiles() (paths []string) {
 	l.meta.mu.Lock()
 	segments := l.meta.data.State.Segments
@@ -45,8 +45,8 @@ func (l *Log) dataFiles() (paths []string) {
 	if l.snapshots == nil {
 		return paths
 	}
-	if newest := l.snapshots.newest.Load(); newest != nil {
-		paths = append(paths, filepath.Join(newest.snapshotDir, stateFile))
+	if dir := l.snapshots.lastDir.Load(); dir != nil {
+		paths = append(paths, filepath.Join(*dir, stateFile))
 	}
 	return paths
 }

@@ -264,7 +264,7 @@ func TestTruncatedLogOfAnOlderVersion(t *testing.T) {
 	}
 }
 
-// All entries are lost, but not the snapshot. The leader's next request refers to the snapshot's last entry.
+// All entries are lost, but not the snapshot. The log continues after the snapshot's last entry.
 func TestEntryBeforeTheLog(t *testing.T) {
 	files := newDirImage(t, members("a", "b"))
 	dir := files.write(t, "wal/00000000000000000001-0000000000000000.wal", func([]byte) []byte { return nil })
@@ -274,11 +274,11 @@ func TestEntryBeforeTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	var l raft.Log
-	if err := log.GetLog(20, &l); err != nil || l.Index != 20 || l.Term != 1 {
-		t.Errorf("entry 20: %+v, %v", l, err)
+	if err := log.GetLog(21, &l); err != nil || l.Index != 21 || l.Term != 1 {
+		t.Errorf("entry 21: %+v, %v", l, err)
 	}
-	if err := log.GetLog(19, &l); !errors.Is(err, raft.ErrLogNotFound) {
-		t.Errorf("entry 19: %v", err)
+	if err := log.GetLog(20, &l); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("entry 20: %v", err)
 	}
 }
 

@@ -1,6 +1,10 @@
 package disk
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
 
 // Sizes tracks the size of each log entry.
 type Sizes struct {
@@ -57,4 +61,30 @@ func (s *Sizes) Within(limit int64) uint64 {
 		limit -= int64(s.bytes[i-1])
 	}
 	return s.first + uint64(i)
+}
+
+// Memory is an in-memory log and stable store.
+type Memory struct {
+	*raft.InmemStore
+	Sizes
+}
+
+// NewMemory returns an empty log.
+func NewMemory() *Memory { return &Memory{InmemStore: raft.NewInmemStore()} }
+
+// StoreLog implements raft.LogStore.
+func (m *Memory) StoreLog(l *raft.Log) error { return m.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore.
+func (m *Memory) StoreLogs(logs []*raft.Log) error {
+	for _, l := range logs {
+		m.add(l.Index, len(l.Data))
+	}
+	return m.InmemStore.StoreLogs(logs)
+}
+
+// DeleteRange implements raft.LogStore.
+func (m *Memory) DeleteRange(first, last uint64) error {
+	m.remove(first, last)
+	return m.InmemStore.DeleteRange(first, last)
 }

@@ -42,13 +42,7 @@ type Snapshots struct {
 	mu       sync.Mutex
 	verified string // ID of the snapshot just verified at startup
 
-	newest atomic.Pointer[position] // the last entry in the newest snapshot
-}
-
-// position is the index and term of the last log entry in a snapshot.
-type position struct {
-	index, term uint64
-	snapshotDir string
+	lastDir atomic.Pointer[string] // the directory of the snapshot that was finished last
 }
 
 // snapshotReport is the result of verifying the snapshots at startup.
@@ -94,7 +88,7 @@ func openSnapshots(dir string, log hclog.Logger) (found snapshotReport, err erro
 			found.damaged = append(found.damaged, &Damage{File: filepath.Join(s.dir, id), Index: indexOf(id), Cause: err})
 		} else if found.newest == 0 {
 			found.newest, s.verified = meta.Index, id
-			s.newest.Store(&position{meta.Index, meta.Term, filepath.Join(s.dir, id)})
+			s.lastDir.Store(new(filepath.Join(s.dir, id)))
 		}
 	}
 	return found, nil
@@ -221,7 +215,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 			return nil, errors.Join(err, created.Cancel())
 		}
 	}
-	return &sink{created, s, dir, position{index, term, dir}}, nil
+	return &sink{created, s, dir}, nil
 }
 
 // sink is a snapshot that is being written.
@@ -229,7 +223,6 @@ type sink struct {
 	raft.SnapshotSink
 	store *Snapshots
 	dir   string
-	last  position
 }
 
 // Close implements raft.SnapshotSink.
@@ -237,19 +230,8 @@ func (s *sink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	s.store.recordFinished(&s.last)
+	s.store.lastDir.Store(&s.dir)
 	return s.store.repairMeta(s.dir)
-}
-
-// recordFinished makes a finished snapshot the newest, unless another covers more entries. A follower that is still writing
-// its own snapshot may install a newer one from the leader.
-func (s *Snapshots) recordFinished(last *position) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if newest := s.newest.Load(); newest == nil || last.index >= newest.index {
-		s.newest.Store(last)
-	}
 }
 
 // List implements raft.SnapshotStore.

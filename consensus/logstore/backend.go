@@ -42,8 +42,7 @@ type OpenBackend func(hclog.Logger) (*Backend, error)
 // NewMemoryBackend returns an empty backend that persists nothing.
 func NewMemoryBackend() *Backend {
 	m := disk.NewMemory()
-	m.Snapshots = NewMemorySnapshots()
-	return &Backend{Log: m, Stable: m, Snapshots: m.Snapshots, Close: func() error { return nil }}
+	return &Backend{Log: m, Stable: m, Snapshots: NewMemorySnapshots(), Close: func() error { return nil }}
 }
 
 // OpenDiskBackend opens or creates dir/wal and dir/snapshots. Tests inject faults through files.
