@@ -231,7 +231,7 @@ func (r *Replica) startRaft() (node *raft.Raft, err error) {
 		}
 	}()
 	transport := r.transport.Borrow(r.store.MarkRaftRunning)
-	logs := stubbedLog{r.store, r}
+	logs := stubbedLog{r.store, &r.raft}
 	node, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, logs, r.store, r.store.Backend().Snapshots, transport)
 	switch {
 	case err != nil && machine.snapshotErr != nil:

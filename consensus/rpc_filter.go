@@ -112,16 +112,12 @@ func (f rpcFilter) HasEntriesUpTo(last logstore.Position) bool {
 // SnapshotAfter implements [raftnet.RPCFilter].
 func (f rpcFilter) SnapshotAfter(index uint64) (snapshot uint64, ok bool) {
 	node := f.raft.Load()
-	if node == nil || index >= node.AppliedIndex() { // the usual case, which must not read the disk
+	if node == nil || index >= node.AppliedIndex() { // the usual case, which must be cheap
 		return 0, false
 	}
 
-	end, err := f.appliedSnapshot(node)
-	if err != nil {
-		f.raftLog.Warn("cannot list the snapshots, so resent entries may be rejected", "error", err)
-		return 0, false
-	}
-	return end.Index, index < end.Index
+	snapshot = lastSnapshot(node).Index
+	return snapshot, index < snapshot
 }
 
 // senderOf returns the ID and term of the leader that sent an RPC.

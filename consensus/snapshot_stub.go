@@ -2,56 +2,50 @@ package consensus
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/hashicorp/raft"
 
 	"muster/consensus/logstore"
 )
 
-// appliedSnapshot returns where the newest snapshot ends whose entries raft has applied. The store may also have a newer
-// one that raft has failed to install. The index is 0 if there is none.
-func (r *Replica) appliedSnapshot(node *raft.Raft) (logstore.Position, error) {
-	snapshots, err := r.store.Backend().Snapshots.List()
-	if err != nil {
-		return logstore.Position{}, err
-	}
-
-	for _, meta := range snapshots {
-		if meta.Index <= node.AppliedIndex() {
-			return logstore.Position{Index: meta.Index, Term: meta.Term}, nil
-		}
-	}
-	return logstore.Position{}, nil
+// lastSnapshot returns where the snapshot ends that raft has last taken or installed. The index is 0 if there is none.
+//
+// The snapshot store cannot tell. It may have a newer snapshot that raft has failed to install, or somebody may have
+// deleted its files.
+func lastSnapshot(node *raft.Raft) logstore.Position {
+	stats := node.Stats() // raft gives the position only as text, which always is a number
+	index, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
+	term, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	return logstore.Position{Index: index, Term: term}
 }
 
 // stubbedLog is the log as raft reads it. If the log starts right after a snapshot, it has a stub for the snapshot's last
 // entry, because a follower compares that entry's term with the leader's. Without the stub, raft 1.7.3 would reject resent
 // entries forever.
 //
-// A leader gets no stub, because it could replicate the stub in place of the real entry or of a restore.
+// A stub must never be replicated in place of the real entry or of a restore, so a leader gets none. Nor is there one for
+// entry 1: a leader that has just stepped down may still send it, and does not need the entry before to do so.
 type stubbedLog struct {
 	raft.LogStore
-	replica *Replica
+	raft *currentRaft
 }
 
 // GetLog implements raft.LogStore.
 func (s stubbedLog) GetLog(index uint64, entry *raft.Log) error {
 	err := s.LogStore.GetLog(index, entry)
-	if !errors.Is(err, raft.ErrLogNotFound) {
+	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 {
 		return err
 	}
 
-	node := s.replica.raft.Load()
+	node := s.raft.Load()
 	if node == nil || node.State() != raft.Follower {
 		return err
 	}
 
-	snapshot, err := s.replica.appliedSnapshot(node)
-	if err != nil {
-		return err
-	}
+	snapshot := lastSnapshot(node)
 	if index != snapshot.Index {
-		return raft.ErrLogNotFound
+		return err
 	}
 
 	*entry = raft.Log{Index: index, Term: snapshot.Term, Type: raft.LogNoop}

@@ -3,11 +3,14 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"muster/catalog/pkg/testwait"
+	"muster/catalog/state"
 )
 
 // A restart empties a log that has nothing after the server's own snapshot.
@@ -20,6 +23,24 @@ func TestFollowerAcceptsAnEntryTwiceAfterARestart(t *testing.T) {
 		snapshot := c.takeSnapshot(leader)
 		c.takeSnapshot(follower)
 		c.restart(follower)
+		c.put(nil, "unanswered")
+
+		c.sendNextEntryTwice(snapshot, leader, follower)
+	})
+}
+
+func TestFollowerAcceptsAnEntryTwiceAfterItsSnapshotsWereDeleted(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		leader := c.leader()
+		follower := c.others(leader)[0]
+		c.isolate(follower, true)
+		c.put(nil, "missed")
+		snapshot := c.takeSnapshot(leader)
+		snapshot.send(t, c.senderFor(leader), follower, bytes.NewReader(snapshot.data))
+		if err := os.RemoveAll(filepath.Join(follower.cfg.Dir, "snapshots")); err != nil {
+			t.Fatal(err)
+		}
 		c.put(nil, "unanswered")
 
 		c.sendNextEntryTwice(snapshot, leader, follower)
@@ -87,13 +108,43 @@ func TestOnlyFollowersGetAStubForARestore(t *testing.T) {
 		restore := leader.store.Backend().NewestSnapshot()
 
 		var entry raft.Log
-		if err := (stubbedLog{leader.store, leader.Replica}).GetLog(restore.Index, &entry); !errors.Is(err, raft.ErrLogNotFound) {
+		if err := (stubbedLog{leader.store, &leader.raft}).GetLog(restore.Index, &entry); !errors.Is(err, raft.ErrLogNotFound) {
 			t.Errorf("the leader reads %+v, %v", entry, err)
 		}
 
 		follower := c.others(leader)[0]
-		if err := (stubbedLog{follower.store, follower.Replica}).GetLog(restore.Index, &entry); err != nil || entry.Term != restore.Term {
+		if err := (stubbedLog{follower.store, &follower.raft}).GetLog(restore.Index, &entry); err != nil || entry.Term != restore.Term {
 			t.Errorf("a follower reads %+v, %v, want an entry of term %d", entry, err, restore.Term)
+		}
+	})
+}
+
+// A cluster that is founded from a seed has no entry 1. A former leader would send a stub to a new server in its place.
+func TestNoStubForTheFirstEntry(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		source := state.New()
+		source.Apply(1, set("seeded"))
+		seed := filepath.Join(t.TempDir(), "seed")
+		if err := os.WriteFile(seed, dump(t, source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		c := newCluster(t, func(cfg *Config) {
+			if cfg.ID == id(0) {
+				cfg.Seed = seed
+			}
+		})
+		founder := c.add(t.TempDir())
+		c.put(nil, "founded")
+		follower := c.add(t.TempDir())
+		if err := founder.AddServer(testwait.Context(t), Server{ID: follower.cfg.ID, Address: follower.cfg.Address}); err != nil {
+			t.Fatal(err)
+		}
+		c.expect(c.members, "seeded", "founded")
+
+		var entry raft.Log
+		if err := (stubbedLog{follower.store, &follower.raft}).GetLog(1, &entry); !errors.Is(err, raft.ErrLogNotFound) {
+			t.Errorf("the follower reads %+v, %v", entry, err)
 		}
 	})
 }
