@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
@@ -100,17 +101,45 @@ func (r *repair) open() (*Log, error) {
 		}
 	}
 	log, err := r.log.open()
-	if err == nil {
-		log.snapshots = r.snapshots.Snapshots
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && r.kept.empty() {
-		// The server may have crashed after installing a snapshot and before trimming the log. The next entry would not
-		// follow the old ones.
-		if err = log.clear(); err != nil {
-			err = errors.Join(err, log.Close())
-		}
+
+	log.snapshots = r.snapshots.Snapshots
+	if err := r.finishInstallation(log); err != nil {
+		return nil, errors.Join(err, log.Close())
 	}
-	return log, err
+	return log, nil
+}
+
+// finishInstallation removes the entries that a leader's snapshot has replaced. The server may have stopped after it
+// stored that snapshot, and before it trimmed the log.
+func (r *repair) finishInstallation(log *Log) error {
+	if r.kept.empty() {
+		return log.clear() // the next entry would not follow the old ones
+	}
+
+	index := r.snapshots.newest
+	if index < r.kept.first {
+		return nil
+	}
+
+	var own raft.Log
+	switch err := log.GetLog(index, &own); {
+	case errors.Is(err, raft.ErrLogNotFound):
+		return nil
+	case err != nil:
+		return err
+	case own.Term == r.snapshots.newestTerm:
+		return nil
+	}
+
+	// This server's entry was never committed. Raft would compare it with the leader's, and reject all that follows.
+	first, err := log.FirstIndex()
+	if err != nil {
+		return err
+	}
+	return log.DeleteRange(first, index)
 }
 
 // clear removes all entries.

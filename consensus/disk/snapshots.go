@@ -48,8 +48,9 @@ type Snapshots struct {
 // snapshotReport is the result of verifying the snapshots at startup.
 type snapshotReport struct {
 	*Snapshots
-	newest  uint64 // index of the newest readable snapshot, or 0
-	damaged []*Damage
+	newest     uint64 // index of the newest readable snapshot, or 0
+	newestTerm uint64 // term of its last entry
+	damaged    []*Damage
 	// members is the newest raft configuration in any snapshot, and membersAt its index.
 	members   raft.Configuration
 	membersAt uint64
@@ -87,7 +88,8 @@ func openSnapshots(dir string, log hclog.Logger) (found snapshotReport, err erro
 		if err != nil {
 			found.damaged = append(found.damaged, &Damage{File: filepath.Join(s.dir, id), Index: indexOf(id), Cause: err})
 		} else if found.newest == 0 {
-			found.newest, s.verified = meta.Index, id
+			found.newest, found.newestTerm = meta.Index, meta.Term
+			s.verified = id
 			s.lastDir.Store(new(filepath.Join(s.dir, id)))
 		}
 	}
