@@ -98,15 +98,15 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 // snapshot that raft has failed to install.
 func (f rpcFilter) HasEntriesUpTo(last logstore.Position) bool {
 	node := f.raft.Load()
-	switch {
-	case node == nil || last.Index > node.LastIndex():
+	if node == nil || last.Index > node.LastIndex() {
 		return false
-	case last.Index <= node.AppliedIndex():
-		return true // these are committed, and may have left the log
 	}
 
 	var own raft.Log
-	return f.store.Entry(last.Index, &own) == nil && own.Term == last.Term
+	if f.store.Entry(last.Index, &own) == nil {
+		return own.Term == last.Term
+	}
+	return last.Index <= node.AppliedIndex() // these are committed, and have left the log
 }
 
 // SnapshotAfter implements [raftnet.RPCFilter].

@@ -130,8 +130,8 @@ func (r *repair) finishInstallation(log *Log) error {
 		return nil
 	case err != nil:
 		return err
-	case own.Term == r.snapshots.newestTerm:
-		return nil
+	case own.Term >= r.snapshots.newestTerm:
+		return nil // an entry of a later term may be committed, because the snapshot may be a restore that failed
 	}
 
 	// This server's entry was never committed. Raft would compare it with the leader's, and reject all that follows.
