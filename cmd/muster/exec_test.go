@@ -54,6 +54,9 @@ func execCluster(t *testing.T) (server, worker *process) {
 	return server, worker
 }
 
+// slowStartHint follows the message of a timeout if a busy machine has not started the program by then.
+var slowStartHint = regexp.MustCompile(`, before the program had started\..*`)
+
 // TestExec runs commands on a cluster and checks their output.
 func TestExec(t *testing.T) {
 	t.Parallel()
@@ -77,7 +80,7 @@ func TestExec(t *testing.T) {
 		wg.Go(func() {
 			args := slices.Insert(strings.Fields(tc.args), 1, "-wait", "5s") // time for nodes on a busy machine to acknowledge
 			stdout, stderr, code := consoletest.Run(t, program, tc.stdin, map[string]string{"CONSUL_HTTP_ADDR": client.http}, args...)
-			got := strings.Split(strings.TrimSpace(stdout), "\n")
+			got := strings.Split(strings.TrimSpace(slowStartHint.ReplaceAllString(stdout, "")), "\n")
 			for _, line := range tc.want {
 				if !slices.Contains(got, line) {
 					t.Errorf("%s: no line %q in\n%s", tc.args, line, stdout)
