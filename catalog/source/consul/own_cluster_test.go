@@ -79,6 +79,10 @@ func TestCopiesStayWhenOwnAgentReplacesConsul(t *testing.T) {
 				r.lead()
 				r.consul.do(func(b *table) { b.set("db1 10.0.0.21 db:5433") })
 				testwait.NoError(t, "the sync to resume", r.differences)
+
+				// The first read may have brought that change. Only a blocking query that has begun notices an index that falls.
+				r.consul.do(func(b *table) { b.set("db1 10.0.0.21 db:5434") })
+				testwait.NoError(t, "a blocking query to return", r.differences)
 			}
 
 			consulRows := r.consul.rows
