@@ -180,7 +180,7 @@ func (s state) record(q Question) string {
 	if q.Kind == PortName {
 		port = s.AdminPort
 	}
-	if s.status == Warning {
+	if s.status == Warning || s.warns {
 		weight = 1
 	}
 	switch q.Type {

@@ -297,6 +297,7 @@ type state struct {
 	grade       grade
 	outOfReach  bool // an agent with prefer_reachable may leave it out
 	mayYield    bool // its agent may be alive without reaching a server, so it may yield to other instances
+	warns       bool // it is critical only because gossip takes its host for dead, and is in warning apart from that
 }
 
 // statuses returns what the checks of a node may say together.
@@ -370,6 +371,11 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 						way.mayYield = n.hasAgent && n.up.may(in, true) && n.up.may(in, false)
 
 						ways = append(ways, way)
+
+						if s == Warning && way.mayYield {
+							way.status, way.warns = Critical, true
+							ways = append(ways, way)
+						}
 					}
 				}
 			}
