@@ -78,6 +78,10 @@ func recoveredIndex(last logstore.Position) uint64 {
 	return last.Index + recoveryGap + last.Term*termGap
 }
 
+// RecoveredSince reports whether an index is so far above an earlier one that a recovery must lie between them. It asks
+// for only half of the gap, because the survivors may have been behind the earlier index.
+func RecoveredSince(earlier, index uint64) bool { return index > earlier+recoveryGap/2 }
+
 // forceConfiguration replaces the raft state by a snapshot of its contents with configuration c. The snapshot starts a
 // new lineage, because entries that only the lost servers had may be missing. All servers recovered with the same
 // members get the same lineage.

@@ -24,7 +24,7 @@ func TestKnownDatacentersKeepTheirPlaces(t *testing.T) {
 
 		var log strings.Builder
 		sync := &datacenterSync{WAN: wan, home: "dc1", log: slog.New(slog.NewTextHandler(&log, nil))}
-		got := &catalog.Datacenters{Known: sync.desired(known, members, noon)}
+		got := &catalog.Datacenters{Known: sync.desired(known, members)}
 		if strings.Contains(log.String(), "datacenters=[new]") == wantNew {
 			t.Errorf("site0 is %s: the log must name a datacenter exactly if it is left out: %q", status, &log)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -16,7 +15,6 @@ import (
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
-	"muster/consensus/rpc"
 )
 
 // WAN is a leader's view of the other datacenters.
@@ -44,8 +42,8 @@ type datacenterSync struct {
 
 	lineages lineages
 	surplus  []string // the datacenters beyond the limit, as last logged
-	// poll stores the greetings of its last round, and then signals polled.
-	greetings atomic.Pointer[map[string]Greeting]
+	// poll stores its last round, and then signals polled.
+	lastRound atomic.Pointer[pollRound]
 	polled    chan struct{}
 }
 
@@ -75,21 +73,17 @@ func (n *datacenterSync) pass(ctx context.Context) outcome {
 	was, index := snap.Datacenters()
 	out := outcome{changes: []<-chan struct{}{snap.LineageChanged(), n.polled}, gap: datacenterMinInterval}
 
-	if greetings := n.greetings.Load(); greetings != nil {
-		n.lineages.greetings = *greetings
+	if round := n.lastRound.Load(); round != nil {
+		n.lineages.pollRound = *round
 	}
 	if snap.Require(command.Federation) == nil {
-		out.err = n.commit(ctx, was, n.desired(was, members, time.Now()))
+		out.err = n.commit(ctx, was, n.desired(was, members))
 	}
 	if out.err == nil { // a burst of these changes must not cut the backoff short
 		out.changes = append(out.changes, membersChanged, index.Changed)
 	}
 
-	pause := datacenterInterval
-	if len(n.lineages.pending) > 0 { // a choice is waiting for lineageDebounce
-		pause = greetInterval
-	}
-	out.next = time.Now().Add(pause)
+	out.next = time.Now().Add(datacenterInterval)
 	return out
 }
 
@@ -98,7 +92,7 @@ func (n *datacenterSync) poll(ctx context.Context) {
 	for ctx.Err() == nil {
 		members, membersChanged := n.Members()
 		greetings := greetAll(ctx, n.home, members, n.Greet)
-		n.greetings.Store(&greetings)
+		n.lastRound.Store(&pollRound{greetings: greetings, ended: time.Now()})
 
 		select {
 		case n.polled <- struct{}{}:
@@ -155,7 +149,7 @@ func (n *datacenterSync) report(was *catalog.Datacenters, known []catalog.Datace
 }
 
 // desired returns the list of datacenters that the catalog should have.
-func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Member, now time.Time) []catalog.Datacenter {
+func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Member) []catalog.Datacenter {
 	seen := map[string]*gossipView{}
 	for i := range members {
 		m := &members[i]
@@ -186,7 +180,7 @@ func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Memb
 			d.Lineage = n.Held(d.Name)
 		}
 		d.RTT = stableRTT(d.RTT, distances[d.Name])
-		d.Lineage, d.Others = n.lineages.resolve(&d, now)
+		d.Lineage, d.Others = n.lineages.resolve(&d)
 		list = append(list, d)
 	}
 	if was != nil {
@@ -270,105 +264,4 @@ func (s *gossipView) servers(was []string) []string {
 	}
 	slices.Sort(all)
 	return all
-}
-
-// Greeting is a remote server's description of its catalog.
-type Greeting = rpc.Greeting
-
-// lineageDebounce is how long a change in a datacenter's lineages must last before it is accepted. After a restore its
-// servers change one by one.
-const lineageDebounce = 10 * time.Second
-
-// lineages tells apart clusters that use the same datacenter name.
-type lineages struct {
-	greetings map[string]Greeting // from the last poll, by server name
-	pending   map[string]choice   // by datacenter: choices that differ from the catalog
-}
-
-// choice is a decision that takes effect after lineageDebounce.
-type choice struct {
-	lineage catalog.Lineage
-	others  []catalog.OtherServer
-	since   time.Time
-}
-
-// greetAll polls all live servers of other datacenters concurrently, and returns their greetings by name.
-func greetAll(ctx context.Context, home string, members []gossip.Member, greet func(ctx context.Context, dc, addr string) (Greeting, error)) map[string]Greeting {
-	var mu sync.Mutex
-	var polls sync.WaitGroup
-	heard := map[string]Greeting{}
-	for _, m := range members {
-		if !m.Server || m.Status != gossip.Alive || !m.RPC.IsValid() || catalog.EqualFold(m.Datacenter, home) {
-			continue
-		}
-		polls.Go(func() {
-			g, err := greet(ctx, catalog.Fold(m.Datacenter), m.RPC.String())
-			if err == nil && g.Lineage != (catalog.Lineage{}) { // otherwise it is silent or still loading
-				mu.Lock()
-				defer mu.Unlock()
-				heard[m.Name] = g
-			}
-		})
-	}
-	polls.Wait()
-	return heard
-}
-
-// resolve returns a datacenter's lineage, and its servers that have another one. Both change only after
-// lineageDebounce.
-func (h *lineages) resolve(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
-	c := h.choose(d)
-	c.since = now
-	if was, known := h.pending[d.Name]; known && was.lineage == c.lineage && slices.Equal(was.others, c.others) {
-		c.since = was.since
-	}
-	delete(h.pending, d.Name)
-	same := c.lineage == d.Lineage && slices.Equal(c.others, d.Others)
-	first := d.Lineage == catalog.Lineage{} && len(c.others) == 0
-	if same || first || now.Sub(c.since) >= lineageDebounce {
-		return c.lineage, c.others
-	}
-	if h.pending == nil {
-		h.pending = map[string]choice{}
-	}
-	h.pending[d.Name] = c
-	return d.Lineage, d.Others
-}
-
-// choose picks one of the lineages that a datacenter's servers report. The current one stays while it has a leader. A
-// lineage that was rejected before does not replace it merely because it is unreachable.
-func (h *lineages) choose(d *catalog.Datacenter) choice {
-	servers, led := map[catalog.Lineage]int{}, map[catalog.Lineage]bool{}
-	for _, name := range d.Servers {
-		if g, answered := h.greetings[name]; answered {
-			servers[g.Lineage]++
-			led[g.Lineage] = led[g.Lineage] || g.Leader != ""
-		}
-	}
-	refused := func(l catalog.Lineage) bool {
-		return len(d.Others) < len(d.Servers) && slices.ContainsFunc(d.Others, func(o catalog.OtherServer) bool { return o.Lineage == l })
-	}
-	c := choice{lineage: d.Lineage}
-	if !led[d.Lineage] {
-		candidates := slices.DeleteFunc(slices.Collect(maps.Keys(led)), func(l catalog.Lineage) bool { return !led[l] || refused(l) })
-		if len(candidates) > 0 {
-			c.lineage = slices.MaxFunc(candidates, func(a, b catalog.Lineage) int {
-				return cmp.Or(servers[a]-servers[b], cmp.Compare(b.String(), a.String()))
-			})
-		}
-	}
-	if c.lineage == (catalog.Lineage{}) {
-		return c
-	}
-	for _, name := range d.Servers { // sorted
-		g, answered := h.greetings[name]
-		before := slices.IndexFunc(d.Others, func(o catalog.OtherServer) bool { return o.Name == name })
-		switch {
-		case answered && g.Lineage != c.lineage:
-			c.others = append(c.others, catalog.OtherServer{Name: name, Lineage: g.Lineage, Leader: g.Leader})
-		case !answered && before >= 0 && d.Others[before].Lineage != c.lineage:
-			c.others = append(c.others, d.Others[before])
-		}
-	}
-	return c
 }

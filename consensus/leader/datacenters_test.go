@@ -29,6 +29,7 @@ type fakeWAN struct {
 	distances map[string]time.Duration
 	greetings map[string]Greeting // by address; a missing server is silent
 	held      catalog.Lineage
+	delay     time.Duration // of each greeting
 }
 
 // set sets members from descriptions like "s1.us alive". Without a status the member is forgotten.
@@ -65,10 +66,27 @@ func (w *fakeWAN) setGreeting(name string, lineage byte, leader string) {
 	w.greetings[addressFor(name)] = Greeting{Lineage: catalog.Lineage{lineage}, Leader: leader}
 }
 
+// raiseIndex gives a server the index that it would have after a recovery.
+func (w *fakeWAN) raiseIndex(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if g, answers := w.greetings[addressFor(name)]; answers {
+		g.Index = 1_000_002_000_000
+		w.greetings[addressFor(name)] = g
+	}
+}
+
 func (w *fakeWAN) setRTT(dc string, rtt time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.distances[dc] = rtt
+}
+
+func (w *fakeWAN) slowDown(delay time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.delay = delay
 }
 
 func (w *fakeWAN) Members() ([]gossip.Member, <-chan struct{}) {
@@ -91,8 +109,11 @@ func (w *fakeWAN) Held(string) catalog.Lineage {
 
 func (w *fakeWAN) Greet(_ context.Context, _, addr string) (Greeting, error) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	g, answers := w.greetings[addr]
+	delay := w.delay
+	w.mu.Unlock()
+
+	time.Sleep(delay)
 	if !answers {
 		return g, errors.New("no answer")
 	}
@@ -244,6 +265,9 @@ func TestTwoClustersOfOneName(t *testing.T) {
 			{"a second one", func() { w.set("s9.us alive"); w.setGreeting("s9.us", 9, "b") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
 			{"the first is out of reach", func() { w.setGreeting("s1.us", 0, ""); w.setGreeting("s2.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
 			{"it returns", func() { w.setGreeting("s1.us", 2, "a"); w.setGreeting("s2.us", 2, "a") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
+			{"the second has no leader", func() { w.setGreeting("s9.us", 9, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 ", 1},
+			{"nor has the first", func() { w.setGreeting("s1.us", 2, ""); w.setGreeting("s2.us", 2, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 ", 1},
+			{"the second elects one", func() { w.setGreeting("s9.us", 9, "b") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
 			{"the second is silent", func() { w.setGreeting("s9.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
 			{"the first has left", func() { w.setGreeting("s9.us", 9, "b"); w.set("s1.us left", "s2.us left") }, "us [s9.us] 9", 1},
 			{"recovered, with one left over", func() {
@@ -280,6 +304,117 @@ func TestTwoClustersFromTheStart(t *testing.T) {
 		w.set("s1.us alive", "s2.us alive", "s9.us alive")
 		time.Sleep(2*datacenterInterval + lineageDebounce)
 		if got, want := list(), "us [s1.us s2.us s9.us] 9 not s1.us 1 a not s2.us 1 a"; got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+		end()
+	})
+}
+
+// A datacenter gets a new lineage while one of its three servers is dead. Whatever the polls see on the way, the new
+// lineage is accepted in the end, and no server is reported.
+func TestNewLineageIsNoSecondCluster(t *testing.T) {
+	type answer struct {
+		lineage byte // 0: the server is silent
+		leader  string
+	}
+	for _, c := range []struct {
+		name   string
+		s1, s2 answer
+		lasts  time.Duration
+	}{
+		{"a recovery waits for the second survivor", answer{2, ""}, answer{}, time.Minute},
+		{"a recovery waits for an election", answer{2, ""}, answer{2, ""}, time.Minute},
+		{"one poll sees half of a restore", answer{2, "a"}, answer{1, "a"}, 3 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				state, log := state.New(), &bytes.Buffer{}
+				level(t, state, 2)
+				w, list, end := startDatacenterSync(t, state, log)
+				w.setGreeting("s1.us", 1, "a")
+				w.setGreeting("s2.us", 1, "a")
+				w.set("s1.us alive", "s2.us alive", "s3.us alive")
+				time.Sleep(time.Minute + 5*time.Second)
+
+				w.setGreeting("s1.us", c.s1.lineage, c.s1.leader)
+				w.setGreeting("s2.us", c.s2.lineage, c.s2.leader)
+				w.raiseIndex("s1.us")
+				w.raiseIndex("s2.us")
+				w.set("s3.us failed") // starts a poll
+				time.Sleep(c.lasts)
+
+				w.setGreeting("s1.us", 2, "a")
+				w.setGreeting("s2.us", 2, "a")
+				w.slowDown(time.Second)
+				time.Sleep(time.Minute)
+				if got, want := list(), "us [s1.us s2.us s3.us] 2"; got != want {
+					t.Errorf("%s, want %s", got, want)
+				}
+
+				end()
+				if strings.Contains(log.String(), "level=ERROR") {
+					t.Error(log)
+				}
+			})
+		})
+	}
+}
+
+// A server with another lineage appears, and has no leader yet. It is not a survivor of the datacenter, so its lineage is
+// refused even if it elects a leader while the datacenter is out of reach.
+func TestStrangerIsNoSurvivor(t *testing.T) {
+	silence := func(w *fakeWAN) { w.setGreeting("s1.us", 0, "") }
+	stranger := func(w *fakeWAN) { w.setGreeting("s9.us", 9, "") }
+	recovered := func(w *fakeWAN) { stranger(w); w.raiseIndex("s9.us") }
+	rejected := func(w *fakeWAN) { w.setGreeting("s9.us", 8, "b") }
+	elected := func(w *fakeWAN) { w.setGreeting("s9.us", 9, "b") }
+
+	for name, steps := range map[string][]func(*fakeWAN){
+		"its index shows no recovery":       {silence, stranger, elected},
+		"the datacenter still has a leader": {recovered, silence, elected},
+		"it was rejected before":            {rejected, silence, recovered, elected},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				state := state.New()
+				level(t, state, 2)
+				w, list, end := startDatacenterSync(t, state, &bytes.Buffer{})
+				w.setGreeting("s1.us", 1, "a")
+				w.set("s1.us alive", "s9.us alive")
+				time.Sleep(time.Minute + 5*time.Second)
+
+				for _, step := range steps {
+					step(w)
+					time.Sleep(time.Minute)
+				}
+				if got, want := list(), "us [s1.us s9.us] 1 not s9.us 9 b"; got != want {
+					t.Errorf("%s, want %s", got, want)
+				}
+				end()
+			})
+		})
+	}
+}
+
+// A second cluster that once was recovered gets another server while the datacenter is out of reach.
+func TestRejectedLineageGetsAServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := state.New()
+		level(t, state, 2)
+		w, list, end := startDatacenterSync(t, state, &bytes.Buffer{})
+		w.setGreeting("s1.us", 1, "a")
+		w.set("s1.us alive", "s8.us alive", "s9.us alive")
+		time.Sleep(time.Minute + 5*time.Second)
+
+		w.setGreeting("s9.us", 9, "b")
+		w.raiseIndex("s9.us")
+		time.Sleep(time.Minute)
+
+		w.setGreeting("s1.us", 0, "")
+		w.setGreeting("s8.us", 9, "b")
+		w.raiseIndex("s8.us")
+		time.Sleep(time.Minute)
+		if got, want := list(), "us [s1.us s8.us s9.us] 1 not s8.us 9 b not s9.us 9 b"; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 		end()

@@ -289,7 +289,7 @@ func TestDesiredDatacenters(t *testing.T) {
 		members, _ := wan.Members()
 
 		var list []string
-		for _, d := range (&datacenterSync{WAN: wan, home: "dc1"}).desired(tc.was, members, noon) {
+		for _, d := range (&datacenterSync{WAN: wan, home: "dc1"}).desired(tc.was, members) {
 			list = append(list, fmt.Sprint(d.Name, " ", d.Servers))
 		}
 		if got := strings.Join(list, ", "); got != tc.want {
