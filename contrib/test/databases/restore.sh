@@ -55,6 +55,7 @@ await_write a
 crash_database a
 promote b
 await_write b
+is '' replicas # the check of that tag may notice the promotion one probe later
 writes_before=$(writes_to a)
 
 step 'the backup is restored to a point in time on the host of the former primary'
