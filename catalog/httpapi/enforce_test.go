@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -411,6 +412,51 @@ func TestStreamIsFiltered(t *testing.T) {
 	register("d", "db")
 	if event, _ := web.next(); event != "reset" {
 		t.Error(event)
+	}
+}
+
+// cutOff resolves tokens as a client does that has no servers at first, and whose down policy gives everybody one level.
+type cutOff struct {
+	acl.Callers
+	everyone   *acl.Authorizer
+	hasServers atomic.Bool
+}
+
+func (c *cutOff) Resolve(tables acl.Tables, secret string, now time.Time) (acl.Caller, error) {
+	if c.hasServers.Load() {
+		return c.Callers.Resolve(tables, secret, now)
+	}
+	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: c.everyone}, nil
+}
+
+// When the servers are back, a stream shows what its own token may read, although no token has changed.
+func TestStreamOutlastsTheDownPolicy(t *testing.T) {
+	for name, level := range map[string]acl.Level{"deny": acl.Deny, "allow": acl.Write} {
+		t.Run(name, func(t *testing.T) {
+			g := newACLAgent(t, nil)
+			resolver := &cutOff{Callers: g.dispatcher.ACL.Resolver, everyone: acl.Compile(level)}
+			g.dispatcher.ACL.Resolver = resolver
+			register := func(id, service string) {
+				g.commit(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: id, Name: service, Weights: catalog.DefaultWeights}})
+			}
+
+			web := follow(t, g.fixture, "", g.tokens["service"].SecretID)
+			if event, _ := web.next(); event != "begin" {
+				t.Fatalf("the first event is %q, want begin", event)
+			}
+
+			resolver.hasServers.Store(true)
+			register("first", "db")
+			if event, _ := web.next(); event != "reset" {
+				t.Fatalf("after the servers' return: %q, want reset", event)
+			}
+
+			register("hidden", "db")
+			register("a", "web")
+			if got := web.change(); got != "service n1/a" {
+				t.Errorf("got %q, want only the instance of web", got)
+			}
+		})
 	}
 }
 

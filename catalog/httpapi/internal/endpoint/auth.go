@@ -167,13 +167,20 @@ func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool 
 }
 
 // Reauthenticate resolves the caller in the given tables and checks the route's permission again. It does nothing if
-// the tables have not changed.
+// the caller was resolved in the same tables.
 func (r *Request) Reauthenticate(tables acl.Tables) error {
-	if !r.auth.enforced || r.auth.caller.Authorizer != nil && r.auth.tables == tables {
+	if !r.auth.enforced || r.auth.isResolvedIn(tables) {
 		return nil
 	}
 	caller, err := r.resolve(r.auth.secret, tables)
 	return r.d.admit(r, tables, caller, err)
+}
+
+// isResolvedIn reports whether the caller's permissions come from these tables.
+//
+// Those of acl.down_policy come from no tables. They end when the agent reaches a server, even if no token has changed.
+func (a *authState) isResolvedIn(tables acl.Tables) bool {
+	return a.caller.Authorizer != nil && a.caller.AccessorID != acl.DownPolicyID && a.tables == tables
 }
 
 func (r *Request) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
