@@ -231,7 +231,7 @@ func (a *Agent) startGossip() error {
 	if a.node.WAN != nil {
 		a.background("wan flood", func(ctx context.Context) { federation.FloodJoin(ctx, a.node.LAN, a.node.WAN, a.node.ID, a.logs.Logger) })
 	}
-	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
+	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, a.syncer, &a.syncState) })
 	return nil
 }
 

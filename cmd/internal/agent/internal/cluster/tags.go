@@ -47,10 +47,10 @@ type Tags struct {
 }
 
 // Publish keeps the LAN gossip tags up to date until ctx ends.
-func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncState) {
+func (tg *Tags) Publish(ctx context.Context, store *local.Store, syncer *local.Syncer, synced *SyncState) {
 	published := map[string]string{}
 	failing := false // only the first failure in a row is logged
-	p := probeGate{unproven: store.Unproven, changed: store.Changed, arrived: func() (bool, <-chan struct{}) { return resultsArrived(tg.Node, store) }}
+	p := probeGate{unproven: store.Unproven, changed: store.Changed, arrived: syncer.ResultsArrived}
 	for ctx.Err() == nil {
 		role := tg.Node.tagsExpiry(tg.Node)
 		var wanChanged <-chan struct{}
@@ -206,22 +206,4 @@ func (p *probeGate) open(inSync bool, now time.Time) (bool, <-chan struct{}) {
 		return true, nil
 	}
 	return false, changed
-}
-
-// resultsArrived reports whether this agent's catalog has the current status of each local check. If not, it returns a
-// channel that is closed when it may have them.
-func resultsArrived(n *Node, store *local.Store) (bool, <-chan struct{}) {
-	snap, node := n.State.Snapshot(), n.Config().NodeName
-	changed := snap.NodeIndex(node).Changed
-	for _, c := range store.Checks() {
-		if row := snap.Check(node, c.ID); row == nil || snap.AsSeenBy(node, row).Status != c.Status {
-			return false, changed
-		}
-	}
-	for _, c := range store.TagChecks() {
-		if !store.CheckSynced(snap, c.ID) {
-			return false, changed
-		}
-	}
-	return true, nil
 }
