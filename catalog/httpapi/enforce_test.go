@@ -460,6 +460,27 @@ func TestStreamOutlastsTheDownPolicy(t *testing.T) {
 	}
 }
 
+// A blocking read that the down policy has allowed ends when the servers are back, if its own token is not enough.
+func TestWaitEndsWithTheDownPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newACLAgent(t, withoutNetwork)
+		resolver := &cutOff{Callers: g.dispatcher.ACL.Resolver, everyone: acl.Compile(acl.Write)}
+		g.dispatcher.ACL.Resolver = resolver
+
+		done := g.waiting("service", "/v1/kv/app/a")
+		time.Sleep(10 * time.Second)
+		if len(done) > 0 {
+			t.Fatalf("the read has ended under the down policy: %+v", <-done)
+		}
+
+		resolver.hasServers.Store(true)
+		returned := time.Now()
+		if r := <-done; r.status != 403 || time.Since(returned) > time.Second {
+			t.Errorf("%d %s after %v, want 403 within a second", r.status, r.body, time.Since(returned))
+		}
+	})
+}
+
 // A query runs with its own token, for every caller and at every agent. Only managers see that token.
 func TestQueryTokens(t *testing.T) {
 	g := newACLAgent(t, nil)

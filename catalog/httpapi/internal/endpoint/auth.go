@@ -166,22 +166,26 @@ func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool 
 	return acl.CodeOf(err) == acl.Denied || caller.AccessorID == acl.DownPolicyID && caller.RequireAny(acl.Agent, acl.Write) != nil
 }
 
-// Reauthenticate resolves the caller in the given tables and checks the route's permission again. It does nothing if
-// the caller was resolved in the same tables.
+// Reauthenticate resolves the caller in the given tables, and checks the route's permission again. It does nothing if
+// neither the tables nor the caller can have changed.
+//
+// acl.down_policy stops applying when the agent reaches a server again, even if the tables stay the same. So a caller
+// that has the down policy's permissions is resolved every time.
 func (r *Request) Reauthenticate(tables acl.Tables) error {
-	if !r.auth.enforced || r.auth.isResolvedIn(tables) {
+	sameTables := r.auth.caller.Authorizer != nil && r.auth.tables == tables
+	if !r.auth.enforced || sameTables && !r.underDownPolicy() {
 		return nil
 	}
+
 	caller, err := r.resolve(r.auth.secret, tables)
+	if sameTables && err == nil && caller == r.auth.caller {
+		return nil // report-only mode would log the same refusal again
+	}
 	return r.d.admit(r, tables, caller, err)
 }
 
-// isResolvedIn reports whether the caller's permissions come from these tables.
-//
-// Those of acl.down_policy come from no tables. They end when the agent reaches a server, even if no token has changed.
-func (a *authState) isResolvedIn(tables acl.Tables) bool {
-	return a.caller.Authorizer != nil && a.caller.AccessorID != acl.DownPolicyID && a.tables == tables
-}
+// underDownPolicy reports whether the caller has the permissions of acl.down_policy instead of its token's.
+func (r *Request) underDownPolicy() bool { return r.auth.caller.AccessorID == acl.DownPolicyID }
 
 func (r *Request) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
 	if r.auth.scope != clusterData && r.d.isRecoveryToken(secret) {
@@ -330,8 +334,11 @@ func (d *Dispatcher) setDefaultPolicyHeader(h http.Header) {
 type tokenWatch struct {
 	r       *Request
 	changed <-chan struct{} // closed when tokens or policies change
-	expiry  *time.Timer     // nil if the token does not expire
+	expiry  *time.Timer     // nil if the caller's permissions do not end by themselves
 }
+
+// downPolicyRecheck is how often a request that waits under acl.down_policy finds out whether that still applies.
+const downPolicyRecheck = time.Second
 
 // recheck authenticates the request again and rearms the watch. It fails if the token is gone or has lost the route's
 // permission.
@@ -350,7 +357,13 @@ func (w *tokenWatch) recheck() error {
 		w.expiry = time.NewTimer(left)
 	}
 	w.changed = snap.ACLChanged()
-	return w.r.Reauthenticate(tables)
+
+	err := w.r.Reauthenticate(tables)
+	if w.r.underDownPolicy() {
+		w.stop()
+		w.expiry = time.NewTimer(downPolicyRecheck)
+	}
+	return err
 }
 
 func (w *tokenWatch) expired() <-chan time.Time {
