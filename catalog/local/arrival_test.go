@@ -22,7 +22,7 @@ func TestResultsArrived(t *testing.T) {
 		{"a refused instance that passes", svc("b", ttl("new")), "new", true},
 		{"a refused instance without a result", svc("b", ttl("new")), "", true},
 		{"a refused instance with a tag rule", withRule, "", true},
-		{"a refused check that passes", svc("a", ttl("c"), ttl("new")), "new", true},
+		{"a refused check that passes, perhaps at another port than the catalog's", svc("a", ttl("c"), ttl("new")), "new", false},
 		{"a refused check that may yet take its instance out", svc("a", ttl("c"), ttl("new")), "", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
