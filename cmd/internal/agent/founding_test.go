@@ -114,7 +114,10 @@ func TestRestartedFirstDevServerSaysHowToJoin(t *testing.T) {
 		c.awaitStable()
 		first.put("/v1/kv/a", "kept")
 
+		// The others keep trying to reach a failed member. If they never missed s1, they would meet its successor only by
+		// chance, when they draw it for a periodic exchange of state.
 		c.kill(first)
+		second.logged("member failed", "component=gossip ", "member=s1")
 		alone := c.startJoining(t, setup{name: "s1"})
 		alone.logged("this server withdraws", "restart it with -join")
 		alone.logged("server not added to raft", "restart it with -join")
