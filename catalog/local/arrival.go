@@ -5,8 +5,8 @@ import "muster/catalog"
 // ResultsArrived reports whether this agent's copy of the catalog has the current results of the local checks. If not, it
 // returns a channel that is closed when the node's rows change. It is safe for concurrent use.
 //
-// It skips the checks of an instance that ACLs keep out of the catalog. Their results would never arrive, and that
-// instance is in no answer anyway.
+// It skips the checks of a refused instance that the catalog lacks. Their results would never arrive, and that instance
+// is in no answer anyway.
 func (y *Syncer) ResultsArrived() (bool, <-chan struct{}) {
 	store := y.cfg.Store
 	snap, node := y.cfg.Snapshot(), store.cfg.Node().Name

@@ -166,8 +166,8 @@ func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool 
 	return acl.CodeOf(err) == acl.Denied || caller.AccessorID == acl.DownPolicyID && caller.RequireAny(acl.Agent, acl.Write) != nil
 }
 
-// Reauthenticate resolves the caller in the given tables, and checks the route's permission again. It does nothing if
-// neither the tables nor the caller can have changed.
+// Reauthenticate resolves the caller in the given tables. It checks the route's permission again if the tables or the
+// caller have changed.
 //
 // acl.down_policy stops applying when the agent reaches a server again, even if the tables stay the same. So a caller
 // that has the down policy's permissions is resolved every time.
@@ -334,7 +334,7 @@ func (d *Dispatcher) setDefaultPolicyHeader(h http.Header) {
 type tokenWatch struct {
 	r       *Request
 	changed <-chan struct{} // closed when tokens or policies change
-	expiry  *time.Timer     // nil if the caller's permissions do not end by themselves
+	expiry  *time.Timer     // fires at the token's expiry, or for a recheck under the down policy; may be nil
 }
 
 // downPolicyRecheck is how often a request that waits under acl.down_policy finds out whether that still applies.
