@@ -364,6 +364,8 @@ twice dry_run 3
 crash "${pid[consul3]}"
 adopt 3
 leave consul 2 8500
+# Consul's agent may register its node once more while it leaves. The leader removes such a node within a minute.
+await_match 120 'Consul has removed h2' null on consul GET catalog/node/h2
 await 60 'Consul finds h3 failed' has_failed h3
 "$consul" force-leave -http-addr "$net.1:8500" -token-file consul.token h3
 is 4 sync_status .Services # those of the external nodes
