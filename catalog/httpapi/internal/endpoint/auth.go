@@ -173,7 +173,7 @@ func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool 
 // that has the down policy's permissions is resolved every time.
 func (r *Request) Reauthenticate(tables acl.Tables) error {
 	sameTables := r.auth.caller.Authorizer != nil && r.auth.tables == tables
-	if !r.auth.enforced || sameTables && !r.underDownPolicy() {
+	if !r.auth.enforced || (sameTables && !r.underDownPolicy()) {
 		return nil
 	}
 
