@@ -89,9 +89,7 @@ func TestServerOfAnotherCluster(t *testing.T) {
 				s := m.LineageConflicts()
 				return len(s) == 1 && strings.Contains(s[0].Reason, "data of another cluster")
 			})
-			if !strings.Contains(m.log.String(), "move the directory raft") {
-				t.Error("the log does not say what to do")
-			}
+			testwait.Until(t, "the remedy in the log", func() bool { return strings.Contains(m.log.String(), "move the directory raft") })
 		}
 		put(t, foreign.Replica, "still")
 		c.put([]*member{foreign}, "ours")
