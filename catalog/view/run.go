@@ -30,6 +30,10 @@ var (
 // ErrTokenRefused is wrapped by the error of Config.Open if a server refuses the agent's token.
 var ErrTokenRefused = errors.New("the server refuses this agent's token")
 
+// ErrBetterServer is the read error of a feed that was ended because another server is known to be current. The view
+// then opens the next feed without a pause.
+var ErrBetterServer = errors.New("switching to a server that is current")
+
 // TokenAdvice says what to do about [ErrTokenRefused].
 const TokenAdvice = "set acl.tokens.agent to a token with node:write on this node, such as one from " +
 	"`muster acl token create -node-identity NODE:DATACENTER`"
@@ -46,8 +50,8 @@ func (v *View) follow(ctx context.Context) {
 			return
 		}
 		s.ended(err)
-		if time.Since(began) >= stableAfter || s.resumed && s.resync {
-			// The feed worked for a while, or asking for a snapshot solves the problem.
+		if time.Since(began) >= stableAfter || (s.resumed && s.resync) || errors.Is(err, ErrBetterServer) {
+			// The feed worked for a while, or a snapshot or the other server solves the problem.
 			backoff.Reset()
 			immediate = true
 		}

@@ -2,11 +2,15 @@ package view
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"io"
 	"log/slog"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 )
@@ -67,4 +71,38 @@ func TestOutageLogging(t *testing.T) {
 		stop()
 		expect(0, "in the end", "")
 	})
+}
+
+// Three feeds in a row end after their first bytes.
+func TestPauseBetweenFeeds(t *testing.T) {
+	for _, tc := range []struct {
+		end    error
+		pauses bool
+	}{
+		{errors.New("connection reset"), true},
+		{ErrBetterServer, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+
+			opened := 0
+			open := func(context.Context, uint64, bool) (io.ReadCloser, error) {
+				if opened++; opened > 3 {
+					cancel()
+				}
+				return io.NopCloser(io.MultiReader(strings.NewReader("muster-view\x00\x01"), iotest.ErrReader(tc.end))), nil
+			}
+			v, err := New(Config{Open: open, Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			began := time.Now()
+			v.follow(ctx)
+			if took := time.Since(began); (took > 0) != tc.pauses {
+				t.Errorf("%v: the view paused for %v, want a pause: %t", tc.end, took, tc.pauses)
+			}
+		})
+	}
 }

@@ -55,10 +55,10 @@ func (f *Forwarder) Feed(ctx context.Context, dc string, since uint64, copied bo
 }
 
 func (c *feedClient) follow(ctx context.Context, dc string, since uint64, copied bool) (io.ReadCloser, error) {
-	c.forget(dc)
+	successor := c.forget(dc)
 	servers, remote := c.servers(dc)
 	if remote == "" {
-		return c.openFirst(ctx, feedSource{servers: servers}, dc, since, copied)
+		return c.openFirst(ctx, feedSource{servers: servers, first: successor}, dc, since, copied)
 	}
 	sources := []feedSource{{dc: remote, servers: servers}, {servers: c.f.otherServers(), viaPeer: true}}
 	if !c.f.remoteBreaker.allow(dc) {
@@ -92,14 +92,24 @@ func (c *feedClient) servers(dc string) (servers []string, remote string) {
 }
 
 // forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended to switch
-// servers.
-func (c *feedClient) forget(dc string) {
+// servers. It returns the server that was chosen for the new feed, or "".
+func (c *feedClient) forget(dc string) (successor string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if last := c.followed[dc]; last != nil && !last.moved.Load() && !last.viaPeer {
-		c.f.balancer.fail(last.server)
+
+	last := c.followed[dc]
+	if last == nil {
+		return ""
 	}
 	delete(c.followed, dc)
+
+	if !last.moved.Load() && !last.viaPeer {
+		c.f.balancer.fail(last.server)
+	}
+	if chosen := last.successor.Load(); chosen != nil {
+		return *chosen
+	}
+	return ""
 }
 
 // open opens the feed at one server.
@@ -192,13 +202,16 @@ type feed struct {
 	viaPeer   bool // a remote datacenter's feed that comes through a peer
 	end       func()
 	rebalance *time.Timer
-	moved     atomic.Bool // it was ended to switch to a better server
+	moved     atomic.Bool            // it was ended to switch to a better server
+	successor atomic.Pointer[string] // that server, if it is known to be current
 }
 
 // Read implements io.Reader.
 func (fd *feed) Read(p []byte) (int, error) {
 	n, err := fd.body.Read(p)
 	switch {
+	case err != nil && fd.successor.Load() != nil:
+		err = view.ErrBetterServer
 	case err != nil && fd.moved.Load():
 		err = errRebalanced
 	case err == io.EOF:
@@ -296,6 +309,7 @@ func (f *Forwarder) knowsLeader(ctx context.Context, dc, addr string) bool {
 // feedSource is a set of servers that may offer a feed.
 type feedSource struct {
 	servers []string
+	first   string // the one to try before the others, or ""
 	dc      string // their datacenter; "" is the local one
 	viaPeer bool   // they are local peers that follow the remote datacenter
 }
@@ -303,7 +317,11 @@ type feedSource struct {
 // openFirst opens the feed at the first server of a source that offers it.
 func (c *feedClient) openFirst(ctx context.Context, src feedSource, dc string, since uint64, copied bool) (io.ReadCloser, error) {
 	err := catalog.Errorf(catalog.Unavailable, "no server is known")
-	for n, addr := range c.f.withCutOffLast(c.f.balancer.order(src.servers)) {
+	ordered := c.f.withCutOffLast(c.f.balancer.order(src.servers))
+	if i := slices.Index(ordered, src.first); i > 0 {
+		ordered = withFirst(ordered, i)
+	}
+	for n, addr := range ordered {
 		if ctx.Err() != nil {
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"muster/catalog/pkg/atomicfile"
@@ -27,6 +28,11 @@ const (
 	minBootWait = 500 * time.Millisecond
 	// bootPoll is the time between two looks at the catalog during that wait.
 	bootPoll = 5 * time.Millisecond
+	// staleAtBoot is the age of the catalog at which a waiting client looks for a better server. Heartbeats keep the catalog
+	// of a healthy server younger than that.
+	staleAtBoot = time.Second
+	// leaderSearchInterval is the time between two of those searches.
+	leaderSearchInterval = 500 * time.Millisecond
 	// bootRecordRetry is the time between two attempts to write the record.
 	bootRecordRetry = 10 * time.Second
 )
@@ -173,6 +179,14 @@ func (a *Agent) recordBoot(ctx context.Context, pendingWait time.Duration) {
 func (a *Agent) awaitCurrentSinceStart(ctx context.Context, limit time.Duration) bool {
 	a.logs.Info("the host has booted and a service uses single_primary, so queries wait for a current catalog", "limit", limit)
 
+	if !a.config().Server {
+		searchCtx, stop := context.WithCancel(ctx)
+		var search sync.WaitGroup
+		search.Go(func() { a.leaveStaleServers(searchCtx) })
+		defer search.Wait()
+		defer stop()
+	}
+
 	for began := time.Now(); time.Since(began) < limit; {
 		// It is not enough to have caught up with a server, because that server may be booting too.
 		if a.node.IsCurrent() && a.node.Age() <= time.Since(a.started) {
@@ -186,4 +200,24 @@ func (a *Agent) awaitCurrentSinceStart(ctx context.Context, limit time.Duration)
 	a.logs.Warn("no current catalog since the boot; the agent answers from its saved one, which may name a former primary",
 		"waited", limit)
 	return false
+}
+
+// leaveStaleServers moves a client's feed from a stale server to the leader, until ctx ends. If the uplink of a rack comes
+// up late, its clients end up at the server in that rack. The view would stay there for most of the wait, or beyond it.
+func (a *Agent) leaveStaleServers(ctx context.Context) {
+	ticker := time.NewTicker(leaderSearchInterval)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+
+		// A client that is still loading rows keeps its feed, or it would have to load them again.
+		if a.node.IsCurrent() && a.node.Age() > staleAtBoot {
+			a.forwarder.MoveFeedToLeader(ctx)
+		}
+	}
 }

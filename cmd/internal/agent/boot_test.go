@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -75,10 +76,12 @@ func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
 	for name, row := range map[string]struct {
 		boots  string
 		beside []string // hosts that keep running, but share its uplink
+		lost   []string // those of them that reach only the booting host, even when the uplink is back
 	}{
 		"a client":                       {boots: "c1"},
 		"a server":                       {boots: "s1"},
 		"a client beside a stale server": {boots: "c1", beside: []string{"s1"}},
+		"a client beside a server that stays stale": {boots: "c1", beside: []string{"s1"}, lost: []string{"s1"}},
 	} {
 		runInVirtualTime(t, name, func(t *virtualT) {
 			c := startDatabaseCluster(t, singlePrimaryFile)
@@ -93,7 +96,11 @@ func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
 			c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
 			time.Sleep(10 * time.Second)
 
-			time.AfterFunc(2*time.Second, t.heal) // the uplink comes up last
+			time.AfterFunc(2*time.Second, func() { // the uplink comes up last
+				t.cut(func(from, to string) bool {
+					return from != row.boots && to != row.boots && slices.Contains(row.lost, from) != slices.Contains(row.lost, to)
+				})
+			})
 			if _, answer, took := firstAnswer(t, host); answer != "" || took >= maxBootWait {
 				t.Errorf("the first answer is %q, after %v", answer, took)
 			}

@@ -1,0 +1,58 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"io"
+	"testing"
+
+	"muster/catalog"
+	"muster/catalog/view"
+)
+
+// The client follows the first of its three servers, and would try the third one last.
+func TestFeedMovesToTheLeader(t *testing.T) {
+	noQuorum := faults{index: func(context.Context) error { return catalog.Errorf(catalog.Unavailable, "no quorum") }}
+
+	for _, tc := range []struct {
+		name    string
+		prepare func(c *cluster, own, leader *node)
+		moves   bool
+	}{
+		{name: "its server knows the leader", prepare: func(*cluster, *node, *node) {}},
+		{name: "its server cannot be asked", prepare: func(_ *cluster, own, _ *node) { own.die() }, moves: true},
+		{name: "its server leads", prepare: func(c *cluster, own, _ *node) { c.lead(own.addr) }},
+		{name: "nobody leads", prepare: func(c *cluster, _, _ *node) { c.lead("") }},
+		{name: "the leader has no quorum", prepare: func(_ *cluster, own, leader *node) { own.die(); leader.fault(noQuorum) }},
+		{name: "the leader is dead", prepare: func(_ *cluster, own, leader *node) { own.die(); leader.die() }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+				f := c.agent(nil)
+				servers := c.ranked(f)
+				own, leader := servers[0], servers[2]
+				c.lead(leader.addr)
+				follower := open(t, f, "")
+				defer follower.Close()
+
+				tc.prepare(c, own, leader)
+				f.MoveFeedToLeader(t.Context())
+				if moves := follower.moved.Load(); moves != tc.moves {
+					t.Fatalf("the feed moves: %t, want %t", moves, tc.moves)
+				}
+				if !tc.moves {
+					return
+				}
+
+				if _, err := io.Copy(io.Discard, follower); !errors.Is(err, view.ErrBetterServer) {
+					t.Errorf("the feed ends with %v, want %v", err, view.ErrBetterServer)
+				}
+				next := open(t, f, "")
+				defer next.Close()
+				if next.Server() != leader.addr {
+					t.Errorf("the next feed comes from %s, want %s", next.Server(), leader.addr)
+				}
+			})
+		})
+	}
+}
