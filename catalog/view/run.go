@@ -51,7 +51,7 @@ func (v *View) follow(ctx context.Context) {
 		}
 		s.ended(err)
 		if time.Since(began) >= stableAfter || (s.resumed && s.resync) || errors.Is(err, ErrBetterServer) {
-			// The feed worked for a while, or a snapshot or the other server solves the problem.
+			// The feed worked for a while, or the next one will: it asks for a snapshot, or goes to a server that is current.
 			backoff.Reset()
 			immediate = true
 		}

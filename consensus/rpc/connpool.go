@@ -103,6 +103,13 @@ func multiplex(t *http.Transport) {
 	}
 }
 
+// trialKey marks the context of a request that only tries whether a server answers.
+type trialKey struct{}
+
+// asTrial returns a context whose failed dials are not recorded. A caller that keeps trying silent servers would otherwise
+// renew their dialPenalty, and so keep other callers from dialing them just when they are back.
+func asTrial(ctx context.Context) context.Context { return context.WithValue(ctx, trialKey{}, true) }
+
 // connect dials a server, unless a dial to it has just failed.
 func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, error) {
 	if err := l.beginDial(dc, addr); err != nil {
@@ -117,7 +124,7 @@ func (l *connPool) connect(ctx context.Context, dc, addr string) (net.Conn, erro
 	defer l.mu.Unlock()
 	if err != nil {
 		err = fmt.Errorf("connect to server %s: %w", addr, err)
-		if ctx.Err() == nil { // the caller did not cancel, so it is the server's fault
+		if ctx.Err() == nil && ctx.Value(trialKey{}) == nil { // if the caller has cancelled, the server is not at fault
 			now := time.Now()
 			maps.DeleteFunc(l.failed, func(_ string, r dialFailure) bool { return now.Sub(r.at) >= failureMemory }) // bounds the map as addresses change
 			l.failed[dc+"\x00"+addr] = dialFailure{err, now}

@@ -7,11 +7,13 @@ import (
 	"muster/catalog"
 )
 
-// MoveFeedToLeader moves a client's feed to the leader, if the feed's own server knows no leader and the leader answers
-// this client. Otherwise the feed stays, because another server may be no better. It takes at most twice openTimeout.
+// MoveFeedToLeader moves a client's feed to the leader, if the feed's own server is silent or knows no leader, and the
+// leader answers this client. Otherwise the feed stays, because another server may be no better. The call takes at most
+// twice openTimeout.
 //
 // A view leaves a stale server by itself, but only after some seconds. This is for callers that cannot wait so long.
 func (f *Forwarder) MoveFeedToLeader(ctx context.Context) {
+	ctx = asTrial(ctx)
 	fd := f.feeds.local()
 	if fd == nil || f.knowsLeader(ctx, "", fd.server) {
 		return

@@ -56,3 +56,19 @@ func TestFeedMovesToTheLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestSearchForTheLeaderDoesNotBlockLaterDials(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		other := c.ranked(f)[1]
+		c.lead("")
+		follower := open(t, f, "")
+		defer follower.Close()
+
+		other.die()
+		f.MoveFeedToLeader(t.Context())
+		if err := f.conns.lastFailure("", other.addr); err != nil {
+			t.Errorf("the search has recorded a failed dial: %v", err)
+		}
+	})
+}

@@ -216,7 +216,8 @@ func (a *Agent) leaveStaleServers(ctx context.Context) {
 		}
 
 		// A client that is still loading rows keeps its feed, or it would have to load them again.
-		if a.node.IsCurrent() && a.node.Age() > staleAtBoot {
+		hasAllRows := a.node.IsServed() && a.node.Behind() == 0
+		if hasAllRows && a.node.Age() > staleAtBoot {
 			a.forwarder.MoveFeedToLeader(ctx)
 		}
 	}

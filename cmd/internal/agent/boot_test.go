@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -96,11 +95,7 @@ func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
 			c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
 			time.Sleep(10 * time.Second)
 
-			time.AfterFunc(2*time.Second, func() { // the uplink comes up last
-				t.cut(func(from, to string) bool {
-					return from != row.boots && to != row.boots && slices.Contains(row.lost, from) != slices.Contains(row.lost, to)
-				})
-			})
+			time.AfterFunc(2*time.Second, func() { t.splitExceptFor(row.boots, row.lost...) }) // the uplink comes up last
 			if _, answer, took := firstAnswer(t, host); answer != "" || took >= maxBootWait {
 				t.Errorf("the first answer is %q, after %v", answer, took)
 			}
@@ -278,4 +273,29 @@ func TestTheBootRecordOfTheFirstReleaseWithOneOpens(t *testing.T) {
 	if err := checkedjson.Read(path, &got); err != nil || got != (bootRecord{Epoch: "556330253fa3f8ef"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
+}
+
+// The server was cut off before the client stopped, so it cannot even confirm the client's saved catalog.
+func TestABootingClientLeavesAServerThatIsBehindItsCopy(t *testing.T) {
+	inVirtualTime(t, func(t *virtualT) {
+		c := startDatabaseCluster(t, singlePrimaryFile)
+		host := c.by["c1"]
+		t.split("s1")
+		c.by["db1"].mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.2"}`)
+		host.resolves("the client is ahead of s1", "web.service.consul", "192.0.2.2")
+		host.stop()
+		if err := bootHost(host); err != nil {
+			t.Fatal(err)
+		}
+		t.split("s1", "c1")
+
+		c.by["db1"].mustPut("/v1/agent/check/fail/_service_tag:db:primary", "")
+		c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
+		time.Sleep(10 * time.Second)
+
+		time.AfterFunc(2*time.Second, func() { t.splitExceptFor("c1", "s1") })
+		if _, answer, took := firstAnswer(t, host); answer != "" || took >= maxBootWait {
+			t.Errorf("the first answer is %q, after %v", answer, took)
+		}
+	})
 }

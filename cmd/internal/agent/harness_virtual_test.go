@@ -116,6 +116,13 @@ func (t *virtualT) split(names ...string) {
 	t.cut(func(from, to string) bool { return slices.Contains(names, from) != slices.Contains(names, to) })
 }
 
+// splitExceptFor is split, but one host keeps its links to both sides.
+func (t *virtualT) splitExceptFor(host string, names ...string) {
+	t.cut(func(from, to string) bool {
+		return from != host && to != host && slices.Contains(names, from) != slices.Contains(names, to)
+	})
+}
+
 // cutBetween cuts one link.
 func (t *virtualT) cutBetween(a, b string) {
 	t.cut(func(from, to string) bool { return (from == a && to == b) || (from == b && to == a) })
