@@ -76,15 +76,22 @@ func TestABootingHostDoesNotNameTheFormerPrimary(t *testing.T) {
 		boots  string
 		beside []string // hosts that keep running, but share its uplink
 		lost   []string // those of them that reach only the booting host, even when the uplink is back
+		behind bool     // they were cut off before it stopped, so they cannot even confirm its saved catalog
 	}{
 		"a client":                       {boots: "c1"},
 		"a server":                       {boots: "s1"},
 		"a client beside a stale server": {boots: "c1", beside: []string{"s1"}},
 		"a client beside a server that stays stale": {boots: "c1", beside: []string{"s1"}, lost: []string{"s1"}},
+		"a client ahead of a stale server":          {boots: "c1", beside: []string{"s1"}, lost: []string{"s1"}, behind: true},
 	} {
 		runInVirtualTime(t, name, func(t *virtualT) {
 			c := startDatabaseCluster(t, singlePrimaryFile)
 			host := c.by[row.boots]
+			if row.behind {
+				t.split(row.beside...)
+				c.by["db1"].mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.2"}`)
+				host.resolves("the host is ahead of those beside it", "web.service.consul", "192.0.2.2")
+			}
 			host.stop()
 			if err := bootHost(host); err != nil {
 				t.Fatal(err)
@@ -273,29 +280,4 @@ func TestTheBootRecordOfTheFirstReleaseWithOneOpens(t *testing.T) {
 	if err := checkedjson.Read(path, &got); err != nil || got != (bootRecord{Epoch: "556330253fa3f8ef"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-}
-
-// The server was cut off before the client stopped, so it cannot even confirm the client's saved catalog.
-func TestABootingClientLeavesAServerThatIsBehindItsCopy(t *testing.T) {
-	inVirtualTime(t, func(t *virtualT) {
-		c := startDatabaseCluster(t, singlePrimaryFile)
-		host := c.by["c1"]
-		t.split("s1")
-		c.by["db1"].mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.2"}`)
-		host.resolves("the client is ahead of s1", "web.service.consul", "192.0.2.2")
-		host.stop()
-		if err := bootHost(host); err != nil {
-			t.Fatal(err)
-		}
-		t.split("s1", "c1")
-
-		c.by["db1"].mustPut("/v1/agent/check/fail/_service_tag:db:primary", "")
-		c.by["s2"].resolves("the primary has lost its name", "primary.db.service.consul", "")
-		time.Sleep(10 * time.Second)
-
-		time.AfterFunc(2*time.Second, func() { t.splitExceptFor("c1", "s1") })
-		if _, answer, took := firstAnswer(t, host); answer != "" || took >= maxBootWait {
-			t.Errorf("the first answer is %q, after %v", answer, took)
-		}
-	})
 }
