@@ -78,7 +78,10 @@ func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg C
 		t.Errorf("%d agents: all knew of a failure after %v, want at most %v", size, worst, limit)
 	}
 	if worst := slices.Max(s.spread); worst > limit/2 {
-		t.Errorf("%d agents: all knew of a new tag after %v, want at most %v", size, worst, limit/2)
+		t.Errorf("%d agents: 99 %% knew of a new tag after %v, want at most %v", size, worst, limit/2)
+	}
+	if s.missed > size/100 {
+		t.Errorf("%d agents: gossip missed %d members in %d changes of a tag, want at most %d", size, s.missed, len(s.spread), size/100)
 	}
 	if s.wrong > 0 {
 		t.Errorf("a live member was declared failed %d times", s.wrong)
@@ -102,7 +105,8 @@ type simulation struct {
 	ended  bool
 	killed []time.Duration
 	cutOff []time.Duration
-	spread []time.Duration // until all members knew of a new tag
+	spread []time.Duration // until 99 % of the members knew of a new tag
+	missed int             // how often a member learned of a new tag only from a full state exchange
 
 	packets, bytes float64 // per agent and second, while idle
 
@@ -113,9 +117,9 @@ type simulation struct {
 }
 
 func (s *simulation) String() string {
-	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to all after %v; %d false alarms; %.1f packets and %.0f bytes per agent and second; "+
+	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to 99 %% after %v, with %d members missed; %d false alarms; %.1f packets and %.0f bytes per agent and second; "+
 		"announcements of half of them known to all after %v, for at most %d packets a second and %d kB per agent",
-		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes, s.announced, s.announceRate, s.announceBytes/1000)
+		s.killed, s.cutOff, s.spread, s.missed, s.wrong, s.packets, s.bytes, s.announced, s.announceRate, s.announceBytes/1000)
 }
 
 func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
@@ -313,24 +317,31 @@ func (s *simulation) traffic() (packets, bytes int64) {
 	return packets, bytes
 }
 
-// setTag changes the tags of a member and returns how long it took until all members knew.
+// setTag changes the tags of a member, waits until all members know, and returns how long it took until 99 % knew.
+// Gossip picks its targets at random, so it sometimes misses a member, which then has to wait for a full state exchange.
 func (s *simulation) setTag(t *testing.T, from *Pool) time.Duration {
 	began := time.Now()
 	var setting sync.WaitGroup
 	defer setting.Wait()
-	defer time.Sleep(2 * time.Second) // lets the retransmissions end
 	setting.Go(func() {
 		if err := from.SetTags(map[string]string{"new": "1"}); err != nil {
 			t.Error(err)
 		}
 	})
-	for _, p := range s.pools {
-		testwait.Until(t, "the new tag", func() bool {
-			m, _, _ := p.members.find(from.cfg.Name)
-			return m.Tags["new"] == "1"
-		})
+	unaware := func() (count int) {
+		for _, p := range s.pools {
+			if m, _, _ := p.members.find(from.cfg.Name); m.Tags["new"] != "1" {
+				count++
+			}
+		}
+		return count
 	}
-	return time.Since(began)
+	testwait.Until(t, "99 % of the members to know the new tag", func() bool { return unaware() <= len(s.pools)/100 })
+	took := time.Since(began)
+	time.Sleep(2 * time.Second) // lets the retransmissions end
+	s.missed += unaware()
+	testwait.Equal(t, "the number of members without the new tag", 0, unaware)
+	return took
 }
 
 // extrapolate fits a line to times that grow with the logarithm of the size, as in an epidemic, and evaluates it at to.
