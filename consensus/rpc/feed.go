@@ -91,8 +91,8 @@ func (c *feedClient) servers(dc string) (servers []string, remote string) {
 	return c.f.cfg.Remote(dc), dc
 }
 
-// forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended to switch
-// servers. It returns the server that was chosen for the new feed, or "".
+// forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended only to
+// switch between working servers. It returns the server that was chosen for the new feed, or "".
 func (c *feedClient) forget(dc string) (successor string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,11 +103,12 @@ func (c *feedClient) forget(dc string) (successor string) {
 	}
 	delete(c.followed, dc)
 
+	if chosen := last.successor.Load(); chosen != nil {
+		c.f.balancer.fail(last.server) // it is stale, so it must come last if the successor fails
+		return *chosen
+	}
 	if !last.moved.Load() && !last.viaPeer {
 		c.f.balancer.fail(last.server)
-	}
-	if chosen := last.successor.Load(); chosen != nil {
-		return *chosen
 	}
 	return ""
 }

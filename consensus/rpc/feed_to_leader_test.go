@@ -21,6 +21,7 @@ func TestFeedMovesToTheLeader(t *testing.T) {
 	}{
 		{name: "its server knows the leader", prepare: func(*cluster, *node, *node) {}},
 		{name: "its server cannot be asked", prepare: func(_ *cluster, own, _ *node) { own.die() }, moves: true},
+		{name: "its server knows no leader", prepare: func(_ *cluster, own, _ *node) { own.leaderless.Store(true) }, moves: true},
 		{name: "its server leads", prepare: func(c *cluster, own, _ *node) { c.lead(own.addr) }},
 		{name: "nobody leads", prepare: func(c *cluster, _, _ *node) { c.lead("") }},
 		{name: "the leader has no quorum", prepare: func(_ *cluster, own, leader *node) { own.die(); leader.fault(noQuorum) }},
@@ -55,6 +56,27 @@ func TestFeedMovesToTheLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFeedDoesNotReturnToTheStaleServerIfTheLeaderFails(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		f := c.agent(nil)
+		servers := c.ranked(f)
+		stale, healthy, leader := servers[0], servers[1], servers[2]
+		c.lead(leader.addr)
+		follower := open(t, f, "")
+		defer follower.Close()
+
+		stale.leaderless.Store(true)
+		f.MoveFeedToLeader(t.Context())
+		leader.die()
+
+		next := open(t, f, "")
+		defer next.Close()
+		if next.Server() != healthy.addr {
+			t.Errorf("the next feed comes from %s, want %s; the stale server is %s", next.Server(), healthy.addr, stale.addr)
+		}
+	})
 }
 
 func TestSearchForTheLeaderDoesNotBlockLaterDials(t *testing.T) {
