@@ -339,7 +339,10 @@ func (s *simulation) setTag(t *testing.T, from *Pool) time.Duration {
 	testwait.Until(t, "99 % of the members to know the new tag", func() bool { return unaware() <= len(s.pools)/100 })
 	took := time.Since(began)
 	time.Sleep(2 * time.Second) // lets the retransmissions end
-	s.missed += unaware()
+	if missed := unaware(); missed > 0 {
+		s.missed += missed
+		time.Sleep(2 * time.Minute) // in a pool of 1,000, a member starts a full state exchange only every 90 s
+	}
 	testwait.Equal(t, "the number of members without the new tag", 0, unaware)
 	return took
 }

@@ -91,8 +91,8 @@ func (c *feedClient) servers(dc string) (servers []string, remote string) {
 	return c.f.cfg.Remote(dc), dc
 }
 
-// forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was ended only to
-// switch between working servers. It returns the server that was chosen for the new feed, or "".
+// forget drops the feed that a new one replaces. It counts its server as failed, unless the feed was moved on purpose.
+// A stale server that was left for the leader does count. It returns the server that was chosen for the new feed, or "".
 func (c *feedClient) forget(dc string) (successor string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +104,7 @@ func (c *feedClient) forget(dc string) (successor string) {
 	delete(c.followed, dc)
 
 	if chosen := last.successor.Load(); chosen != nil {
-		c.f.balancer.fail(last.server) // it is stale, so it must come last if the successor fails
+		c.f.balancer.fail(last.server) // if the leader fails, the other servers are tried before this stale one
 		return *chosen
 	}
 	if !last.moved.Load() && !last.viaPeer {

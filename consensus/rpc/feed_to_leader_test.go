@@ -69,6 +69,9 @@ func TestFeedDoesNotReturnToTheStaleServerIfTheLeaderFails(t *testing.T) {
 
 		stale.leaderless.Store(true)
 		f.MoveFeedToLeader(t.Context())
+		if !follower.moved.Load() {
+			t.Fatal("the feed stays at the stale server")
+		}
 		leader.die()
 
 		next := open(t, f, "")
