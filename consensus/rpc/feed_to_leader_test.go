@@ -21,7 +21,7 @@ func TestFeedMovesToTheLeader(t *testing.T) {
 	}{
 		{name: "its server knows the leader", prepare: func(*cluster, *node, *node) {}},
 		{name: "its server cannot be asked", prepare: func(_ *cluster, own, _ *node) { own.die() }, moves: true},
-		{name: "its server knows no leader", prepare: func(_ *cluster, own, _ *node) { own.leaderless.Store(true) }, moves: true},
+		{name: "its server knows no leader", prepare: func(_ *cluster, own, _ *node) { own.server.cfg.Member = leaderless{own} }, moves: true},
 		{name: "its server leads", prepare: func(c *cluster, own, _ *node) { c.lead(own.addr) }},
 		{name: "nobody leads", prepare: func(c *cluster, _, _ *node) { c.lead("") }},
 		{name: "the leader has no quorum", prepare: func(_ *cluster, own, leader *node) { own.die(); leader.fault(noQuorum) }},
@@ -67,7 +67,7 @@ func TestFeedDoesNotReturnToTheStaleServerIfTheLeaderFails(t *testing.T) {
 		follower := open(t, f, "")
 		defer follower.Close()
 
-		stale.leaderless.Store(true)
+		stale.server.cfg.Member = leaderless{stale}
 		f.MoveFeedToLeader(t.Context())
 		if !follower.moved.Load() {
 			t.Fatal("the feed stays at the stale server")

@@ -49,8 +49,6 @@ type node struct {
 	ready  atomic.Bool
 	lags   atomic.Bool // it does not apply what others write
 
-	leaderless atomic.Bool // it knows no leader, although the others do
-
 	faults    atomic.Pointer[faults]
 	indexed   atomic.Int64 // ReadIndex calls
 	announced atomic.Int64 // AnnounceCommit calls
@@ -168,15 +166,6 @@ func (n *node) Diverged() error { return n.diverged }
 func (n *node) AnnounceCommit() { n.announced.Add(1) }
 
 func (n *node) Paused() error { return n.paused }
-
-// LeaderWatch implements Member.
-func (n *node) LeaderWatch() (string, <-chan struct{}) {
-	leader, changed := n.cluster.LeaderWatch()
-	if n.leaderless.Load() {
-		return "", changed
-	}
-	return leader, changed
-}
 
 func (n *node) IsLeader() bool { return n.Leader() == n.addr }
 
