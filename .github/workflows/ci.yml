@@ -48,7 +48,7 @@ jobs:
     timeout-minutes: 45
     # The stages install Debian's packages, and create namespaces as root.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     strategy:
       fail-fast: false
@@ -108,7 +108,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false # root has its own
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -33,7 +33,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true # the two machines may come with different patch releases
           cache: false
       - run: contrib/package/release.sh "$GITHUB_REF_NAME" out/files

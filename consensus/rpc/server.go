@@ -106,8 +106,11 @@ func NewServer(cfg ServerConfig) *Server {
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       serverIdle,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		ConnContext:       withConn,
+		// Only the size of a header is limited. A request that an agent has accepted can have more fields than Go's default
+		// of 500: the agent adds its own, and an agent that was built with Go 1.26 counts none.
+		MaxHeaderValueCount: maxHeaderBytes,
+		ErrorLog:            slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ConnContext:         withConn,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams,
 			// Pings end the requests of an agent that vanished.
@@ -123,7 +126,6 @@ func NewServer(cfg ServerConfig) *Server {
 			}
 		},
 	}
-	allowManyHeaderFields(s.http)
 
 	return s
 }

@@ -6,7 +6,7 @@
 #
 # To record the commit, and the version of its tag, in the binary: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
 # Other base images: --build-arg GO_IMAGE=... --build-arg BASE_IMAGE=...
-ARG GO_IMAGE=golang:1.26-alpine
+ARG GO_IMAGE=golang:1.27-alpine
 ARG BASE_IMAGE=alpine:3.22
 
 # contrib/package/push-image.sh replaces this stage with the program of a release.

@@ -13,7 +13,7 @@ step 'base images'
 root=$tmp/root
 busybox_root "$root"
 tar -C "$root" -c . | podman import -q --change 'ENV PATH=/usr/local/go/bin:/bin' --change 'ENV GOPROXY=off' --change 'ENV GOMODCACHE=/modules' \
-  --change 'ENV GOTOOLCHAIN=local' - docker.io/library/golang:1.26-alpine >/dev/null
+  --change 'ENV GOTOOLCHAIN=local' - docker.io/library/golang:1.27-alpine >/dev/null
 # package NAME PROGRAM...: lets a stand-in for apk install this machine's programs, with their libraries.
 package() {
   local programs

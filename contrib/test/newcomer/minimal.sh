@@ -1,16 +1,15 @@
 #!/usr/bin/env bash
-# Runs README's two commands in a minimal Debian that has only the newest Go: as root, without git and a C compiler, with
+# Runs README's two commands in a minimal Debian that has only Go: as root, without git and a C compiler, with
 # one thread, with 127.0.0.1 as the only address, and without IPv6.
 # Usage: contrib/test/newcomer/minimal.sh [ARGUMENT...]
-# Arguments replace the "./..." of "go test". GO_VERSION=go1.26.8 tries another Go.
+# Arguments replace the "./..." of "go test". GOTOOLCHAIN selects another version of Go.
 . "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/lib.sh"
 require dig:bind9-dnsutils jq:jq ip:iproute2 mmdebstrap:mmdebstrap \
   /usr/share/keyrings/debian-archive-keyring.gpg:debian-archive-keyring
 make_tmp
 
-# Go downloads this version from the module proxy. Raise it when a new Go appears.
-goroot=$(GOTOOLCHAIN=${GO_VERSION:-go1.27.3} go env GOROOT)
+goroot=$(go env GOROOT)
 
 if [ -z "$isolated" ]; then
   prepare_go

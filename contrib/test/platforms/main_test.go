@@ -10,7 +10,7 @@ import (
 func TestFindsErrorsOfAnotherSystem(t *testing.T) {
 	const usesLinux = "\n\nfunc _() { onlyLinux() }\n"
 	sound := map[string]string{
-		"go.mod":           "module example\n\ngo 1.26\n",
+		"go.mod":           "module example\n\ngo 1.27\n",
 		"a/a.go":           "package a\n\ntype T int\n",
 		"a/a_linux.go":     "package a\n\nfunc onlyLinux() {}\n",
 		"a/export_test.go": "package a\n\nfunc Hidden(T) {}\n",
@@ -52,7 +52,7 @@ func TestFindsConstantsThatOverflow32Bits(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("GOWORK", "off")
 	writeFiles(t, map[string]string{
-		"go.mod": "module example\n\ngo 1.26\n",
+		"go.mod": "module example\n\ngo 1.27\n",
 		"a.go":   "package a\n\nfunc hash(i int) int { return i * 2654435761 }\n",
 	})
 
