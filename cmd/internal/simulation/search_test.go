@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -40,11 +39,6 @@ func TestMain(m *testing.M) {
 	testenv.Clear()
 
 	debug.SetGCPercent(400)
-	if raceEnabled() {
-		// In Go 1.26, all timers of a synctest bubble share one context of the race detector. The detector can crash
-		// when two threads run timers at once. It finds races on one thread too.
-		runtime.GOMAXPROCS(1)
-	}
 	os.Exit(m.Run())
 }
 
