@@ -148,6 +148,13 @@ conda_program() {
   echo "$tmp/conda-$1/bin/$1"
 }
 
+# require_node puts Node.js 26 or later in PATH. Debian's is older, so it may have to come from conda-forge, into $tmp.
+require_node() {
+  node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null && return
+  micromamba create -q -y -p "$tmp/conda-node" -c conda-forge 'nodejs=26' >&2 || fail 'install Node.js 26, or micromamba'
+  PATH=$tmp/conda-node/bin:$PATH
+}
+
 # build PACKAGE...: builds Go programs into $tmp/build. The flags are those of a release, so that all builds share cached objects.
 build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs eslint on each JavaScript file that old-files.txt does not list. That list only gets shorter.
 . "$(dirname "$0")/../lib.sh"
-require node:nodejs npm:npm
 make_tmp
+require_node
 here=contrib/test/eslint
 
 git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs' >"$tmp/all-files"

@@ -2,8 +2,9 @@
 # Clicks through the web UI in a headless Chromium, against real agents.
 # Usage: contrib/test/ui/run.sh [MUSTER-BINARY]. run.mjs describes further variables.
 . "$(dirname "$0")/../lib.sh"
-require chromium:chromium node:nodejs npm:npm
+require chromium:chromium
 setup "$@"
+require_node
 cd contrib/test/ui
 CHROMIUM=$(type -P chromium)
 export CHROMIUM
