@@ -77,11 +77,11 @@ func readEntry(entry json.RawMessage) (key exportedKey, mistake string) {
 	switch {
 	case entry[0] != '{':
 		return key, `is not an object, such as {"key": "a", "value": "dGV4dA=="}`
-	case isWrongType && wrongType.Field == "key":
+	case isWrongType && strings.EqualFold(wrongType.Field, "key"):
 		return key, "has a key that is not a string; put it in quotes"
 	case key.Key == "":
 		return key, "has no key"
-	case isWrongType && wrongType.Field == "flags":
+	case isWrongType && strings.EqualFold(wrongType.Field, "flags"):
 		return key, fmt.Sprintf("(key %q) needs a whole number from 0 up as its flags, without quotes", key.Key)
 	case isWrongType, isNotBase64:
 		return key, fmt.Sprintf("(key %q) has a value that is not in base64; encode it, for example with \"base64 -w0\"", key.Key)

@@ -20,6 +20,8 @@ func TestParseExport(t *testing.T) {
 		{"a missing comma", "[\n" + good + "\n  " + good + "]", []string{"line 3, column 3: invalid character '{'"}},
 		{"an entry without a list", good, []string{"must be in a list"}},
 		{"a value in plain text before its key", `[{"value": "hello!", "key": "b"}]`, []string{`entry 1 (key "b") has a value that is not in base64`}},
+		{"flags in quotes, with the capitals of ?recurse", `[{"Key": "b", "Flags": "1"}]`, []string{`entry 1 (key "b") needs a whole number`}},
+		{"a number as key, with the capitals of ?recurse", `[{"Key": 5}]`, []string{"entry 1 has a key that is not a string"}},
 		{"the same mistake twice", "[{},\n{}]", []string{"line 1, column 2: entry 1 has no key", "line 2, column 1: entry 2 has no key"}},
 		{"very many mistakes", "[" + strings.Repeat("{},", 99) + "{}]", []string{"entry 20 has no key\nthere are more mistakes"}},
 		{
