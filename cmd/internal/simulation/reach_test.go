@@ -44,9 +44,9 @@ var excused = map[string][]string{
 		"/v1/operator/datacenter", "/v1/operator/enrolment/datacenter/{name}", "/v1/operator/raft/peer",
 	},
 	"the test's management token comes from a file or from init": {"/v1/acl/bootstrap"},
-	"never answers with 200":                                     {"/", "/v1/acl/{path}"},
-	"needs a secondary that is ahead, which few seeds have":      {"RaiseSerial"},
-	"shows the real machine or process, not a simulated one":     {"/v1/agent/host", "/debug/pprof/{profile}"},
+	"never answers with 200":                                 {"/", "/v1/acl/{path}"},
+	"needs a secondary that is ahead, which few seeds have":  {"RaiseSerial"},
+	"shows the real machine or process, not a simulated one": {"/v1/agent/host", "/debug/pprof/{profile}"},
 }
 
 // TestReach reports what the searches with the same -reach have reached together. Each command, route and name kind must be
