@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -111,17 +110,12 @@ func TestDNSFaultyServers(t *testing.T) {
 			return packed(t, m)
 		})
 	}
-	gone, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	gone.Close()
 	for _, c := range []struct {
 		name, at string
 		timeout  time.Duration
 		want     string
 	}{
-		{"nobody", gone.LocalAddr().String(), longTimeout, "refused"},
+		{"nobody", closedUDPAddr(t), longTimeout, "refused"},
 		{"silent", serveUDP(t, silent), shortTimeout, "no answer within 50ms"},
 		{"answers another query", changed(func(m *dns.Msg) { m.Id++ }), shortTimeout, "no answer within 50ms"},
 		{"answers another question", changed(func(m *dns.Msg) { m.Question[0].Name = "x." }), shortTimeout, "no answer"},

@@ -22,6 +22,12 @@ func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 		}
 		defer conn.Close()
 		defer interruptOnCancel(ctx, conn)()
+
+		// If a local port is free, the kernel may pick it as the source port. The probe would then read its own datagram.
+		if conn.LocalAddr().String() == conn.RemoteAddr().String() {
+			return refusedUDP(what)
+		}
+
 		if _, err := io.WriteString(conn, def.Send); err != nil {
 			return errorResult(ctx, what+": send", err)
 		}
@@ -33,10 +39,15 @@ func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 		case err == nil:
 			return Result{Status: catalog.Passing, Output: withOutput(what+": Success", buf[:n])}
 		case isRefusal(err):
-			return Result{Status: catalog.Critical, Output: what + ": refused, nothing listens", Unanswered: true, Refused: true}
+			return refusedUDP(what)
 		case expect == nil && errors.Is(err, os.ErrDeadlineExceeded) && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return Result{Status: catalog.Passing, Output: what + ": not refused"}
 		}
 		return errorResult(ctx, what, err)
 	}, func() {}
+}
+
+// refusedUDP returns the result for a port on which nothing listens.
+func refusedUDP(what string) Result {
+	return Result{Status: catalog.Critical, Output: what + ": refused, nothing listens", Unanswered: true, Refused: true}
 }

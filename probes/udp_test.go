@@ -1,7 +1,10 @@
 package probes
 
 import (
+	"context"
+	"fmt"
 	"net"
+	"net/netip"
 	"runtime"
 	"strings"
 	"sync"
@@ -9,6 +12,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/testhost"
 )
 
 // serveUDP starts a UDP server and returns its address. answer returns the reply to a datagram, or nil for none.
@@ -45,12 +50,11 @@ func serveUDPOn(t *testing.T, conn net.PacketConn, answer func(packet []byte) []
 
 func silent([]byte) []byte { return nil }
 
+// closedUDPAddr returns an address at which nothing listens, and which the kernel gives to no other socket.
+func closedUDPAddr(t *testing.T) string { return fmt.Sprint("127.0.0.1:", testhost.FreshPort(t)) }
+
 func TestUDP(t *testing.T) {
-	closed, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
+	closed := closedUDPAddr(t)
 	echo := serveUDP(t, func(p []byte) []byte { return append([]byte("got:"), p...) })
 
 	huge := 60000
@@ -65,8 +69,8 @@ func TestUDP(t *testing.T) {
 		status  catalog.Status
 		want    string
 	}{
-		{"refused", catalog.CheckDefinition{UDP: closed.LocalAddr().String()}, longTimeout, catalog.Critical, "refused, nothing listens"},
-		{"refused, though an answer is expected", catalog.CheckDefinition{UDP: closed.LocalAddr().String(), Send: "a", Expect: "a"}, longTimeout, catalog.Critical, "refused"},
+		{"refused", catalog.CheckDefinition{UDP: closed}, longTimeout, catalog.Critical, "refused, nothing listens"},
+		{"refused, though an answer is expected", catalog.CheckDefinition{UDP: closed, Send: "a", Expect: "a"}, longTimeout, catalog.Critical, "refused"},
 		{"silence where an answer is expected", catalog.CheckDefinition{UDP: serveUDP(t, silent), Expect: "a"}, shortTimeout, catalog.Critical, "no answer within 50ms"},
 		{"an empty datagram is sent", catalog.CheckDefinition{UDP: echo}, longTimeout, catalog.Passing, "Success Output: got:"},
 		{"answer", catalog.CheckDefinition{UDP: echo, Send: "x", Expect: "^got:x$"}, longTimeout, catalog.Passing, "Output: got:x"},
@@ -87,6 +91,25 @@ func TestUDP(t *testing.T) {
 			t.Errorf("got %s %q", res.Status, res.Output)
 		}
 	})
+}
+
+// fromTargetPort sends from the address that it dials. The kernel does that by chance if the port is free and ephemeral.
+type fromTargetPort struct{ sockets.System }
+
+func (fromTargetPort) Dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
+	d.LocalAddr = net.UDPAddrFromAddrPort(netip.MustParseAddrPort(address))
+	return d.DialContext(ctx, network, address)
+}
+
+func TestUDPProbeDoesNotTakeItsOwnDatagramForAReply(t *testing.T) {
+	open := func(def *catalog.CheckDefinition, _ *egress) (probe, func()) {
+		return openUDP(def, &egress{network: fromTargetPort{}})
+	}
+
+	res := runProbe(t, open, catalog.CheckDefinition{UDP: closedUDPAddr(t)}, longTimeout)
+	if res.Status != catalog.Critical || !res.Refused {
+		t.Errorf("got %s %q, want a refusal", res.Status, res.Output)
+	}
 }
 
 // TestUDPReplyFromOtherAddress checks that a reply from another socket is ignored.
