@@ -51,7 +51,8 @@ func foreignField(key decode.ForeignKey) (refusal string, known bool) {
 		return "muster has none, leave it out", true
 	case "authmethod", "authmethodnamespace", "legacy", "rules", "namespacerules", "tokennameformat",
 		"config.oidcclientid", "config.oidcclientsecret", "config.oidcclientassertion", "config.oidcclientusepkce", "config.oidcscopes",
-		"config.oidcacrvalues", "config.allowedredirecturis", "config.verboseoidclogging":
+		"config.oidcacrvalues", "config.allowedredirecturis", "config.verboseoidclogging",
+		"config.oidclogouturl", "config.oidcpostlogoutredirecturis":
 		if key.Empty {
 			return "", true
 		}
@@ -59,7 +60,9 @@ func foreignField(key decode.ForeignKey) (refusal string, known bool) {
 	case "templatedpolicies.templateid":
 		return "", true
 	}
-	return "", false
+
+	// Consul's Go client sends every key of a method's Config, set or not, and new versions of the client add keys.
+	return "", key.Empty && strings.HasPrefix(key.Path, "config.")
 }
 
 func readTime(_ string, to any, text string) error {
