@@ -22,8 +22,8 @@ type -P go >/dev/null || fail 'go is not in PATH; install Go 1.27 or later'
 
 repo=$(realpath "$(dirname "$0")/../..")
 discover=${MUSTER_DISCOVER:+$(realpath -e "$MUSTER_DISCOVER")}
-# The latest release needs a module that not every module proxy has.
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+# With 2.48.0 two builds of a package differ, and 2.49.2 needs a module that not every module proxy has.
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.0
 # All builds have this setting and -trimpath, so that they share the compiled standard library.
 export CGO_ENABLED=0
 
