@@ -22,8 +22,8 @@ type -P go >/dev/null || fail 'go is not in PATH; install Go 1.27 or later'
 
 repo=$(realpath "$(dirname "$0")/../..")
 discover=${MUSTER_DISCOVER:+$(realpath -e "$MUSTER_DISCOVER")}
-# With 2.48.0 two builds of a package differ, and 2.49.2 needs a module that not every module proxy has.
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.0
+# Later versions need Go 1.27.4, while muster builds with any Go 1.27.
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 # All builds have this setting and -trimpath, so that they share the compiled standard library.
 export CGO_ENABLED=0
 
@@ -86,6 +86,8 @@ cp -r contrib/{ansible,bind,cloud-init,dnsmasq,grafana,kubernetes,prometheus,sec
 
 # nfpm keeps the modes in a tree. After a clone or a build with umask 077, only root could read the installed manual.
 chmod -R a+rX "$OUT/doc"
+# nfpm also keeps the modification times in a tree, which would make each build of a package differ.
+find "$OUT/doc" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 
 echo 'building nfpm and the packages'
 for kind in deb rpm; do
