@@ -94,7 +94,7 @@ func (h *handlers) read(find readFunc) endpoint.Handler {
 // write serves a change. It responds with the row as stored, or with true after a delete.
 func (h *handlers) write(change changeFunc) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
-		snap, err := h.freshSnapshot(r)
+		snap, err := r.FreshSnapshot()
 		if err == nil {
 			err = r.Reauthenticate(snap.ACL())
 		}
@@ -117,15 +117,6 @@ func (h *handlers) write(change changeFunc) endpoint.Handler {
 	}
 }
 
-// freshSnapshot returns a state that contains all earlier writes. A new token may name a policy that was just created
-// through another server.
-func (h *handlers) freshSnapshot(r *endpoint.Request) (*state.Snapshot, error) {
-	if _, err := r.WaitFresh(catalog.Default); err != nil {
-		return nil, err
-	}
-	return r.UnfilteredSnapshot(), nil
-}
-
 // commit commits a change and returns a state that contains it.
 func (h *handlers) commit(r *endpoint.Request, c acl.Change) (*state.Snapshot, error) {
 	if err := h.requireLevel(r); err != nil {
@@ -134,7 +125,15 @@ func (h *handlers) commit(r *endpoint.Request, c acl.Change) (*state.Snapshot, e
 	if _, err := r.Apply(&command.ChangeACL{Change: c}); err != nil {
 		return nil, err
 	}
-	return h.freshSnapshot(r)
+	return snapshotAfterWrite(r)
+}
+
+// snapshotAfterWrite returns a state that contains the change that the request has just committed.
+func snapshotAfterWrite(r *endpoint.Request) (*state.Snapshot, error) {
+	if _, err := r.WaitFresh(catalog.Default); err != nil {
+		return nil, err
+	}
+	return r.UnfilteredSnapshot(), nil
 }
 
 // requireLevel fails until all servers support ACLs. The error names the servers to upgrade.

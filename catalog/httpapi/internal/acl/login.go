@@ -45,7 +45,7 @@ func (h *handlers) login(r *endpoint.Request) (endpoint.Response, error) {
 
 // loginChange verifies a login, and returns the change that stores its token.
 func (h *handlers) loginChange(r *endpoint.Request, in *acl.LoginRequest) (*command.ChangeLogins, error) {
-	if _, err := h.freshSnapshot(r); err != nil {
+	if _, err := r.FreshSnapshot(); err != nil {
 		return nil, err
 	}
 	m, who, err := h.verify(r, in)
@@ -115,7 +115,7 @@ func (h *handlers) logout(r *endpoint.Request) (endpoint.Response, error) {
 	if r.Secret() == "" {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusUnauthorized, "Supply the token that is to be logged out")
 	}
-	snap, err := h.freshSnapshot(r)
+	snap, err := r.FreshSnapshot()
 	if err != nil {
 		return endpoint.Response{}, err
 	}

@@ -72,7 +72,7 @@ type loginsFunc func(r *endpoint.Request, snap *state.Snapshot) (*command.Change
 // writeLogins is [handlers.write] for methods and rules.
 func (h *handlers) writeLogins(change loginsFunc) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
-		snap, err := h.freshSnapshot(r)
+		snap, err := r.FreshSnapshot()
 		if err == nil {
 			err = cmp.Or(r.Reauthenticate(snap.ACL()), snap.Require(command.Logins))
 		}
@@ -84,7 +84,7 @@ func (h *handlers) writeLogins(change loginsFunc) endpoint.Handler {
 			_, err = r.Apply(c)
 		}
 		if err == nil {
-			snap, err = h.freshSnapshot(r)
+			snap, err = snapshotAfterWrite(r)
 		}
 		if err != nil {
 			return endpoint.Response{}, endpoint.ACLError(err)

@@ -110,7 +110,7 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, err
 		}
 	}
-	snap, err := h.freshSnapshot(r)
+	snap, err := r.FreshSnapshot()
 	if err != nil {
 		return endpoint.Response{}, err
 	}

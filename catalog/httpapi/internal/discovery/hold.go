@@ -117,16 +117,20 @@ func liftHold(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(result.OK), err
 }
 
-// mayChangeHold returns the first reason against a command: the error of its validation, a missing permission, or a
-// server that would stop at it. It fills in the command's owner.
+// mayChangeHold returns the first reason against a command: the error of its validation, a state that is out of date,
+// a missing permission, or a server that would stop at it. It fills in the command's owner.
 func mayChangeHold(r *endpoint.Request, invalid error, cmd command.Command, owner *catalog.HoldOwner) error {
 	if invalid != nil {
 		return invalid
 	}
-	r.CatchUp()
-	snap := r.UnfilteredSnapshot()
+
+	snap, err := r.FreshSnapshot()
+	if err != nil {
+		return err
+	}
+
 	*owner = *snap.HoldOwner(r.Caller().AccessorID)
-	err := cmp.Or(r.AuthorizeCommand(cmd), snap.Require(command.Holds))
+	err = cmp.Or(r.AuthorizeCommand(cmd), snap.Require(command.Holds))
 	if r.Enforced() && r.ReportOnly() && state.Authorize(cmd, snap, r.Caller()) != nil {
 		*owner = catalog.HoldOwner{} // otherwise the state would refuse what was only to be reported
 	}

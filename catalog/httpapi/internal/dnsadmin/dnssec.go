@@ -77,7 +77,11 @@ func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) 
 	if !slices.Contains([]string{"enable", "roll", "confirm", "disable"}, body.Action) {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Action: %.40q is not one of enable, roll, confirm and disable", body.Action)
 	}
-	snap := r.UnfilteredSnapshot()
+
+	snap, err := r.FreshSnapshot()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
 	if err := snap.Require(command.DNSSEC); err != nil {
 		return endpoint.Response{}, err
 	}
@@ -174,7 +178,11 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 	if _, err := h.Zones.Anchors(next); err != nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 	}
-	snap := r.UnfilteredSnapshot()
+
+	snap, err := r.FreshSnapshot()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
 	if err := snap.Require(command.DNSSEC); err != nil {
 		return endpoint.Response{}, err
 	}

@@ -98,17 +98,34 @@ func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 		}
 	}
+
+	before, err := r.FreshSnapshot()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
 	if err := h.changeDNS(r, &command.SetTSIGKey{Key: k, Update: update}); err != nil {
 		return endpoint.Response{}, err
 	}
-	snap := r.UnfilteredSnapshot()
-	stored := snap.TSIGKey(k.Name)
-	if stored == nil {
-		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the key was written, but has been deleted since")
-	}
-	out := convertKey(snap, stored)
+
+	after := r.UnfilteredSnapshot()
+	out := convertKey(after, writtenKey(k, before.TSIGKey(k.Name), after.TSIGKey(k.Name)))
 	out.Secret = k.Secret // only a secret that this request sent or generated
 	return endpoint.JSON(out), nil
+}
+
+// writtenKey returns the key that a request has written, given this server's row before and after the write.
+//
+// A follower may be slow to apply the write. The request must succeed all the same, because its response is the only
+// place that shows a generated secret. The key then comes from the request, and has no indexes.
+func writtenKey(sent dynamic.Key, before, after *dynamic.Key) *dynamic.Key {
+	if after != nil && after != before {
+		return after
+	}
+
+	if sent.Algorithm == "" && before != nil {
+		sent.Algorithm = before.Algorithm
+	}
+	return &sent
 }
 
 // deleteDNSKey deletes a key. It responds with the number of that key's records that remain.
@@ -118,7 +135,13 @@ func (h *handlers) deleteDNSKey(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	name = dynamic.KeyName(name)
-	left := r.UnfilteredSnapshot().RecordUsage(name).Records
+
+	snap, err := r.FreshSnapshot()
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	left := snap.RecordUsage(name).Records
+
 	if err := h.changeDNS(r, &command.DeleteTSIGKey{Name: name}); err != nil {
 		return endpoint.Response{}, err
 	}
@@ -167,11 +190,16 @@ func (h *handlers) deleteDNSRecords(r *endpoint.Request) (endpoint.Response, err
 	if r.Query.Get("key") == "" && r.Query.Get("name") == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: say which records, such as name=host.dhcp or key=dhcp")
 	}
-	r.CatchUp() // a follower may lack a record that was just written
-	rows, _, err := h.matchingRecords(r, r.UnfilteredSnapshot())
+
+	snap, err := r.FreshSnapshot()
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+	rows, _, err := h.matchingRecords(r, snap)
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+
 	for part := range slices.Chunk(rows, dynamic.MaxChanges) {
 		drop := &command.DropRecords{}
 		for _, row := range part {

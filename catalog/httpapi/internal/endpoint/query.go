@@ -226,13 +226,29 @@ func (d *Dispatcher) waitFreshFor(ctx context.Context, opts ReadOptions) (QueryM
 const catchUpTimeout = time.Second
 
 // CatchUp waits briefly until the local state has all committed writes, unless the request has ?stale. It is for reads
-// that must work without a leader, and whose response says how current it is.
+// that must work without a leader, and whose response says how current it is. It may return with a state that is
+// still old, so a handler that changes something calls [Request.FreshSnapshot] instead.
 func (r *Request) CatchUp() {
 	if !r.Has("stale") {
 		ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
 		defer cancel()
 		_, _ = r.d.Consensus.Read(ctx, catalog.Default)
 	}
+}
+
+// FreshSnapshot is like UnfilteredSnapshot, but first waits until the local state has all earlier writes. Use it
+// when the state decides what a request changes. Call it before the change, because its error says that nothing was
+// written.
+//
+// A follower that has just restarted, or whose disk hangs, can lack writes that the other servers have acknowledged.
+// If it looked for the DNS records to delete in its own state, it would find none and report success, while the
+// records stayed in DNS. On such a server the error wraps [catalog.ErrBehind], and if the handler returns that error,
+// another server serves the request.
+func (r *Request) FreshSnapshot() (*state.Snapshot, error) {
+	if _, err := r.WaitFresh(catalog.Default); err != nil {
+		return nil, catalog.Errorf(catalog.Unavailable, "%w: %w", command.ErrNothingWritten, err)
+	}
+	return r.UnfilteredSnapshot(), nil
 }
 
 // UnfilteredSnapshot returns the whole state, regardless of the caller's permissions.

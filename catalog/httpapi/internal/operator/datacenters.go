@@ -72,7 +72,13 @@ func (h *handlers) namedDatacenter(r *endpoint.Request) (string, error) {
 	if name == "" {
 		return "", catalog.Errorf(catalog.Invalid, "name: say which datacenter, such as name=dc2")
 	}
-	known, _ := r.UnfilteredSnapshot().Datacenters()
+
+	snap, err := r.FreshSnapshot()
+	if err != nil {
+		return "", err
+	}
+
+	known, _ := snap.Datacenters()
 	switch {
 	case known == nil:
 		return "", catalog.Errorf(catalog.Conflict, "all servers of this datacenter must run this version of muster and have a leader")
