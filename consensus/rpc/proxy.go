@@ -139,12 +139,26 @@ func (f *Forwarder) bind(ctx context.Context) (context.Context, context.CancelFu
 	return ctx, func() { unbind(); cancel() }
 }
 
-// ProxyRead is like Proxy, for a read that this agent cannot serve. It forwards to another local server whose state is
-// current.
-func (f *Forwarder) ProxyRead() http.Handler {
-	return f.proxy(func() []string {
+// ProxyToCurrent is like Proxy, for a request that this server cannot serve because its state is behind. It forwards
+// to another local server whose state is current.
+//
+// A read moves on from any server that is behind too. Most writes are sent only once, so they go to the leader, which
+// has every write. Otherwise they could fail although there is a quorum, for example if the disks of two of five
+// servers hang.
+func (f *Forwarder) ProxyToCurrent() http.Handler {
+	others := func() []string {
 		return slices.DeleteFunc(slices.Clone(f.cfg.Servers()), func(addr string) bool { return addr == f.cfg.Address })
-	}, f.cfg.Hold)
+	}
+	inTurn := f.proxy(others, f.cfg.Hold)
+	leaderFirst := f.newProxy(&failover{f: f, servers: others, hold: f.cfg.Hold, first: f.Leader}, noServer)
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if retryPolicyOf(r) == retryNever {
+			leaderFirst.ServeHTTP(w, r)
+			return
+		}
+		inTurn.ServeHTTP(w, r)
+	})
 }
 
 // behindHeader marks the response of a server that cannot serve a read, because its state is too far behind or

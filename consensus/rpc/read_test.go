@@ -290,7 +290,7 @@ func (leaderless) LeaderWatch() (string, <-chan struct{}) { return "", make(chan
 func (leaderless) IsLeader() bool                         { return false }
 
 // A proxied read skips servers whose state is behind.
-func TestProxyReadFindsACurrentServer(t *testing.T) {
+func TestProxiedReadFindsACurrentServer(t *testing.T) {
 	c := newCluster(t, 3)
 	for i, n := range c.nodes {
 		n.serves(func(w http.ResponseWriter, _ *http.Request) {
@@ -303,9 +303,26 @@ func TestProxyReadFindsACurrentServer(t *testing.T) {
 	}
 	for range 5 {
 		w := httptest.NewRecorder()
-		c.agent(c.nodes[0]).ProxyRead().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/kv/a", nil))
+		c.agent(c.nodes[0]).ProxyToCurrent().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/kv/a", nil))
 		if w.Code != http.StatusOK || w.Body.String() != "server 2" {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
+	}
+}
+
+// A write is sent only once, so it must not go to another server that is behind.
+func TestProxiedWriteGoesToTheLeader(t *testing.T) {
+	c := newCluster(t, 5)
+	for i, n := range c.nodes {
+		n.serves(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "server ", i) })
+	}
+	follower := c.agent(c.nodes[1])
+	follower.balancer.fail(c.nodes[0].addr) // so that it does not prefer the leader by chance
+
+	w := httptest.NewRecorder()
+	follower.ProxyToCurrent().ServeHTTP(w, httptest.NewRequest(http.MethodPut, "/v1/holds", nil))
+
+	if w.Body.String() != "server 0" {
+		t.Errorf("got %d %s, want the response of the leader, server 0", w.Code, w.Body)
 	}
 }

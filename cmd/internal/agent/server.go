@@ -299,7 +299,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 
 	s.reporter.Role = &apibackend.ServerReporter{Operator: s.operator, Comparison: s.comparison, Transfer: s.transfer, Copier: s.copier}
 	deps.Operator, deps.Enrolment, deps.Snapshots, deps.Sessions, deps.Timeline = s.operator, enrolment, snapshots, sessions, s.timeline
-	deps.ToCurrentServer = s.forwarder.ProxyRead()
+	deps.ToCurrentServer = s.forwarder.ProxyToCurrent()
 	deps.Leader = apibackend.LeaderRouter{Own: s.addr, Replica: s.replica, Proxy: s.forwarder.ProxyToLeader()}.Find
 	return nil
 }

@@ -60,8 +60,8 @@ type Cluster struct {
 	// LacksOwnWrite reports whether a client agent's copy has failed to catch up with what its programs have written, while
 	// ToServer reaches a server that has it. It may ask that server. If it is nil, the copy never lacks a write.
 	LacksOwnWrite func(ctx context.Context) bool
-	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it for reads while its
-	// own state is behind. It may be nil.
+	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it while its own
+	// state is behind. It may be nil.
 	ToCurrentServer http.Handler
 	// Leader reports whether this server is the leader, and otherwise returns a handler that forwards to the leader. It
 	// may wait for an election until ctx ends, and then returns a nil handler. If Leader is nil, this server is the leader.
