@@ -142,9 +142,9 @@ func (f *Forwarder) bind(ctx context.Context) (context.Context, context.CancelFu
 // ProxyToCurrent is like Proxy, for a request that this server cannot serve because its state is behind. It forwards
 // to another local server whose state is current.
 //
-// A read moves on from any server that is behind too. Most writes are sent only once, so they go to the leader, which
-// has every write. Otherwise they could fail although there is a quorum, for example if the disks of two of five
-// servers hang.
+// A GET tries the servers in turn, and skips any that are behind too. Most other requests are sent only once, so they
+// try the leader first. At another follower they could fail although the cluster has a quorum, for example if the disks
+// of two of five servers hang.
 func (f *Forwarder) ProxyToCurrent() http.Handler {
 	others := func() []string {
 		return slices.DeleteFunc(slices.Clone(f.cfg.Servers()), func(addr string) bool { return addr == f.cfg.Address })
@@ -161,7 +161,7 @@ func (f *Forwarder) ProxyToCurrent() http.Handler {
 	})
 }
 
-// behindHeader marks the response of a server that cannot serve a read, because its state is too far behind or
+// behindHeader marks the response of a server that cannot serve a request, because its state is too far behind or
 // because it stops.
 const behindHeader = "X-Muster-Behind"
 
