@@ -65,6 +65,7 @@ type Signed struct {
 	Records, Signatures []dns.RR
 	Renew               time.Time // when new signatures should be made
 	begins, expires     time.Time
+	signer              keyID // the key that was active; 0 if a file did not name it
 }
 
 // Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
@@ -84,7 +85,7 @@ func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
 	now = now.Add(correction)
 
 	// If the clock was ahead when they were made, the signatures are not valid yet.
-	if found == nil || k.activeSignature(found.Signatures) == nil || now.Before(found.begins) || !now.Before(found.expires) {
+	if found == nil || !k.signedByActive(found) || now.Before(found.begins) || !now.Before(found.expires) {
 		return nil
 	}
 
@@ -123,19 +124,19 @@ func (b *SignatureCache) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
 		return nil, err
 	}
 
-	signed, err := b.store(s, signatures)
+	signed, err := b.store(k, s, signatures)
 	if err != nil {
 		return nil, err
 	}
 	return signed.byLocalClock(correction), nil
 }
 
-func (b *SignatureCache) store(s Set, signatures []dns.RR) (*Signed, error) {
+func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
 	id, err := s.Key()
 	if err != nil {
 		return nil, err
 	}
-	of := newSigned(s.Records, signatures)
+	of := newSigned(s.Records, signatures, k.keys[k.active].id)
 	kept := *of
 	if !s.AnySerial {
 		kept.Records = nil // the key identifies them
@@ -148,8 +149,8 @@ func (b *SignatureCache) store(s Set, signatures []dns.RR) (*Signed, error) {
 }
 
 // newSigned takes RRSIG records. Several are those of the DNSKEY set, which all keys sign.
-func newSigned(records, signatures []dns.RR) *Signed {
-	of := &Signed{Records: records, Signatures: signatures}
+func newSigned(records, signatures []dns.RR, signer keyID) *Signed {
+	of := &Signed{Records: records, Signatures: signatures, signer: signer}
 	for _, rr := range signatures {
 		sig := rr.(*dns.RRSIG)
 		// Signature times are modulo 2^32 seconds (RFC 4034 section 3.1.5). These are our own and recent, so wraparound
@@ -165,14 +166,19 @@ func newSigned(records, signatures []dns.RR) *Signed {
 	return of
 }
 
-// activeSignature returns the signature that the active key has made, or nil.
-func (k *Keys) activeSignature(signatures []dns.RR) *dns.RRSIG {
-	for _, rr := range signatures {
-		if sig, ok := rr.(*dns.RRSIG); ok && sig.KeyTag == k.keys[k.active].tag {
-			return sig
-		}
+// signedByActive reports whether the active key has signed a cached RRset. Signatures that an older release has saved do
+// not name their key, so the tag decides for those.
+func (k *Keys) signedByActive(s *Signed) bool {
+	if s.signer == 0 {
+		return slices.ContainsFunc(s.Signatures, k.hasActiveTag)
 	}
-	return nil
+	return s.signer == k.keys[k.active].id
+}
+
+// hasActiveTag reports whether a record is a signature that the active key may have made.
+func (k *Keys) hasActiveTag(rr dns.RR) bool {
+	sig, ok := rr.(*dns.RRSIG)
+	return ok && sig.KeyTag == k.keys[k.active].tag
 }
 
 func (b *SignatureCache) partition(synthetic bool) *generations {

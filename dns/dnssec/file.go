@@ -26,6 +26,8 @@ type savedSet struct {
 	// Message is a DNS message. The answer section has the signatures, and the authority section the SOA record of a
 	// set with AnySerial.
 	Message []byte
+	// Signer is the key that was active. Files of older releases lack it, and those releases ignore it.
+	Signer keyID `json:",omitempty"`
 }
 
 // Save writes the signatures that are still valid to a file, if any were added since the last call.
@@ -64,7 +66,7 @@ func (b *SignatureCache) Save(path string, now time.Time) error {
 		if err != nil {
 			return fmt.Errorf("encode a signature: %w", err)
 		}
-		file.Sets = append(file.Sets, savedSet{e.key[:], e.synthetic, msg})
+		file.Sets = append(file.Sets, savedSet{e.key[:], e.synthetic, msg, e.signer})
 	}
 	err := checkedjson.Write(path, file)
 	if err != nil {
@@ -95,7 +97,7 @@ func (b *SignatureCache) Restore(path string) error {
 		if len(s.Key) != len(SetKey{}) || m.Unpack(s.Message) != nil || !allSignatures(m.Answer) {
 			return fmt.Errorf("entry %d is invalid", i)
 		}
-		b.partition(s.Synthetic).store(SetKey(s.Key), newSigned(m.Ns, m.Answer))
+		b.partition(s.Synthetic).store(SetKey(s.Key), newSigned(m.Ns, m.Answer, s.Signer))
 	}
 	return nil
 }

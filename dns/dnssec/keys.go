@@ -5,8 +5,10 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -27,13 +29,40 @@ type Keys struct {
 type key struct {
 	record  dns.DNSKEY // without an owner
 	tag     uint16
+	id      keyID
 	private crypto.Signer // nil on client agents
+}
+
+// keyID tells keys apart. A key tag cannot do that, because it has only 16 bits and two keys may have the same one.
+type keyID uint64
+
+func idOf(public []byte) keyID {
+	sum := sha256.Sum256(public)
+	return keyID(binary.BigEndian.Uint64(sum[:]))
 }
 
 const flagsOfKey = dns.ZONE | dns.SEP
 
 // NewKey generates an ECDSA P-256 key.
-func NewKey(now time.Time) (zonekeys.Key, error) {
+func NewKey(now time.Time) (zonekeys.Key, error) { return firstThatCanSign(generateKey, now) }
+
+func firstThatCanSign(generate func(time.Time) (zonekeys.Key, error), now time.Time) (zonekeys.Key, error) {
+	for {
+		key, err := generate(now)
+		if err != nil || canSign(key) {
+			return key, err
+		}
+	}
+}
+
+// canSign reports whether a key can sign, now and after its revocation. miekg/dns refuses to sign with the tag 0.
+func canSign(key zonekeys.Key) bool {
+	revoked := key
+	revoked.State = zonekeys.Revoked
+	return key.Tag() != 0 && revoked.Tag() != 0
+}
+
+func generateKey(now time.Time) (zonekeys.Key, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return zonekeys.Key{}, fmt.Errorf("make a key: %w", err)
@@ -73,7 +102,7 @@ func Load(set *zonekeys.Set) (*Keys, error) {
 		if from.State == zonekeys.Revoked {
 			one.record.Flags |= dns.REVOKE
 		}
-		one.tag = from.Tag()
+		one.tag, one.id = from.Tag(), idOf(from.Public)
 		if len(from.Private) > 0 {
 			private, err := parsePrivate(from.Private)
 			if err != nil {

@@ -10,10 +10,10 @@ import (
 func (b *SignatureCache) Learn(k *Keys, reply *dns.Msg, now time.Time) {
 	for n, section := range [][]dns.RR{reply.Answer, reply.Ns, reply.Extra} {
 		for _, rr := range section {
-			sig := k.activeSignature([]dns.RR{rr})
-			if sig == nil {
+			if !k.hasActiveTag(rr) {
 				continue
 			}
+			sig := rr.(*dns.RRSIG)
 			s := Set{Zone: sig.SignerName, Synthetic: sig.TypeCovered == dns.TypeNSEC, AnySerial: n == 1 && sig.TypeCovered == dns.TypeSOA}
 			var signatures []dns.RR
 			for _, rr := range section {

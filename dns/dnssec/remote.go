@@ -78,21 +78,29 @@ func (b *SignatureCache) AcceptReply(k *Keys, sets []Set, reply []byte, now time
 	return refused, err
 }
 
-// accept caches the signatures of an RRset if that of the active key verifies. Verifying costs as much as signing, so
-// synthetic RRsets are charged to their budget.
+// accept caches the signatures of an RRset if that of the active key verifies. All keys sign the DNSKEY set, and
+// another one may have the same tag, so accept tries each signature with that tag.
 func (b *SignatureCache) accept(k *Keys, s Set, signatures []dns.RR, now time.Time) bool {
-	sig := k.activeSignature(signatures)
-	if sig == nil || len(s.Records) == 0 || !allSignatures(signatures) || !sig.ValidityPeriod(now) {
+	if len(s.Records) == 0 || !allSignatures(signatures) {
 		return false
 	}
+	for _, rr := range signatures {
+		if sig := rr.(*dns.RRSIG); k.hasActiveTag(sig) && sig.ValidityPeriod(now) && b.verifies(k, s, sig, now) {
+			_, err := b.store(k, s, signatures)
+			return err == nil
+		}
+	}
+	return false
+}
+
+// verifies reports whether the active key has made a signature. Verifying costs as much as signing, so synthetic RRsets
+// are charged to their budget.
+func (b *SignatureCache) verifies(k *Keys, s Set, sig *dns.RRSIG, now time.Time) bool {
 	began := time.Now()
 	err := sig.Verify(k.keys[k.active].at(s.Zone), s.Records)
 	if s.Synthetic {
 		reserved, _ := b.syntheticBudget.take(now)
 		b.syntheticBudget.took(reserved, time.Since(began))
-	}
-	if err == nil {
-		_, err = b.store(s, signatures)
 	}
 	return err == nil
 }
