@@ -105,35 +105,33 @@ func (h *handlers) write(change changeFunc) endpoint.Handler {
 			return res, err
 		}
 		c, err := change(r, snap.ACL(), r.Caller())
-		if err == nil {
-			snap, err = h.commit(r, c)
-		}
 		if err != nil {
 			return endpoint.Response{}, endpoint.ACLError(err)
 		}
-		res, err := changedRow(snap.ACL(), c)
-		r.TellSecondary(&res, snap.ACLIndex())
+
+		after, err := h.commit(r, snap, c)
+		if err != nil {
+			return endpoint.Response{}, endpoint.ACLError(err)
+		}
+		res, err := changedRow(after.tables, c)
+		r.TellSecondary(&res, after.index)
 		return res, endpoint.ACLError(err)
 	}
 }
 
-// commit commits a change and returns a state that contains it.
-func (h *handlers) commit(r *endpoint.Request, c acl.Change) (*state.Snapshot, error) {
+// commit commits a change that was made from the state before, and returns tables that contain it.
+func (h *handlers) commit(r *endpoint.Request, before *state.Snapshot, c acl.Change) (committed, error) {
 	if err := h.requireLevel(r); err != nil {
-		return nil, err
+		return committed{}, err
 	}
 	if _, err := r.Apply(&command.ChangeACL{Change: c}); err != nil {
-		return nil, err
+		return committed{}, err
 	}
-	return snapshotAfterWrite(r)
-}
 
-// snapshotAfterWrite returns a state that contains the change that the request has just committed.
-func snapshotAfterWrite(r *endpoint.Request) (*state.Snapshot, error) {
-	if _, err := r.WaitFresh(catalog.Default); err != nil {
-		return nil, err
+	if after, current := snapshotAfterWrite(r); current {
+		return committed{tables: after.ACL(), index: after.ACLIndex()}, nil
 	}
-	return r.UnfilteredSnapshot(), nil
+	return replay(before, c)
 }
 
 // requireLevel fails until all servers support ACLs. The error names the servers to upgrade.
@@ -158,31 +156,6 @@ func decodeBody(r *endpoint.Request, into any) error {
 		return err
 	}
 	return acl.DecodeBody(r.Body, into)
-}
-
-// changedRow responds with the row that a change has written.
-func changedRow(t acl.Tables, c acl.Change) (endpoint.Response, error) {
-	var row any = true
-	known := true
-	switch {
-	case c.SetToken != nil:
-		var token acl.Token
-		token, known = t.Token(c.SetToken.AccessorID)
-		row = withoutHash(token)
-	case c.SetPolicy != nil:
-		row, known = t.Policy(c.SetPolicy.ID)
-	case c.SetRole != nil:
-		row, known = t.Role(c.SetRole.ID)
-	}
-	return unlessDeleted(row, known)
-}
-
-// unlessDeleted responds with a row that was just written.
-func unlessDeleted[T any](row T, known bool) (endpoint.Response, error) {
-	if !known {
-		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the row was written, but has been deleted since")
-	}
-	return endpoint.JSON(row), nil
 }
 
 // freshValues generates the ID, secret and creation time of a new row.

@@ -83,26 +83,15 @@ func (h *handlers) writeLogins(change loginsFunc) endpoint.Handler {
 		if err == nil {
 			_, err = r.Apply(c)
 		}
-		if err == nil {
-			snap, err = snapshotAfterWrite(r)
-		}
 		if err != nil {
 			return endpoint.Response{}, endpoint.ACLError(err)
 		}
-		return changedLoginRow(snap, c)
-	}
-}
 
-// changedLoginRow responds with the row that a change has written, or with true after a delete.
-func changedLoginRow(snap *state.Snapshot, c *command.ChangeLogins) (endpoint.Response, error) {
-	switch {
-	case c.SetMethod != nil:
-		return unlessDeleted(methodIn(snap)(c.SetMethod.Method.Name))
-	case c.SetRule != nil:
-		rule := snap.BindingRule(c.SetRule.ID)
-		return unlessDeleted(rule, rule != nil)
+		if after, current := snapshotAfterWrite(r); current {
+			return changedLoginRow(after, c)
+		}
+		return sentLoginRow(snap, c)
 	}
-	return changedRow(snap.ACL(), acl.Change{SetToken: c.Login})
 }
 
 // setMethod creates or replaces a method. It fetches the issuer's keys, so a wrong URL is refused immediately.

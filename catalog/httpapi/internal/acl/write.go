@@ -119,9 +119,10 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, freshValues(r))
-	if err == nil {
-		snap, err = h.commit(r, c)
+	if err != nil {
+		return endpoint.Response{}, endpoint.ACLError(err)
 	}
+	after, err := h.commit(r, snap, c)
 	if err != nil {
 		return endpoint.Response{}, endpoint.ACLError(err)
 	}
@@ -129,7 +130,7 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 		h.Log.Warn("cannot remove the ACL bootstrap reset file; it has no further effect", "file", h.ACL.ResetFile, "error", err)
 	}
 	h.Log.Info("ACLs were bootstrapped", "accessor", c.SetToken.AccessorID, "from", r.RemoteAddr)
-	t, _ := snap.ACL().Token(c.SetToken.AccessorID)
+	t, _ := after.tables.Token(c.SetToken.AccessorID)
 	return endpoint.JSON(struct {
 		ID string // the secret, for old clients
 		acl.Token

@@ -227,7 +227,7 @@ const catchUpTimeout = time.Second
 
 // CatchUp waits briefly until the local state has all committed writes, unless the request has ?stale. It is for reads
 // that must work without a leader, and whose response says how current it is. It may return with a state that is
-// still old, so a handler that changes something calls [Request.FreshSnapshot] instead.
+// still old, so a handler whose change depends on the state calls [Request.FreshSnapshot] instead.
 func (r *Request) CatchUp() {
 	if !r.Has("stale") {
 		ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
