@@ -39,6 +39,12 @@ func writesThatReadTheState(t *testing.T) []writeRequest {
 		{"lift a hold", "PUT", "/v1/holds/lift", `{"Zone":"a"}`},
 		{"stop failover", "PUT", "/v1/operator/datacenter/maintenance?name=us&enable=true", ""},
 		{"remove a datacenter", "DELETE", "/v1/operator/datacenter?name=us", ""},
+		{"invite a host", "POST", "/v1/operator/enrolment/invitations", "{}"},
+		{"revoke an invitation", "DELETE", "/v1/operator/enrolment/invitation/a", ""},
+		{"revoke a host", "DELETE", "/v1/operator/enrolment/host/web1", ""},
+		{"revoke a datacenter", "DELETE", "/v1/operator/enrolment/datacenter/us", ""},
+		{"import a CA", "PUT", "/v1/operator/enrolment/ca", "{}"},
+		{"replace the CA", "POST", "/v1/operator/enrolment/ca/replace", ""},
 	}
 }
 

@@ -27,13 +27,25 @@ func (h *handlers) enrolmentRoutes() []endpoint.Route {
 	const prefix = "/v1/operator/enrolment/"
 	read, write := endpoint.Requires(acl.ACL, acl.Read), endpoint.Requires(acl.ACL, acl.Write)
 	return []endpoint.Route{
-		endpoint.NewRoute(prefix+"invitations", endpoint.OnLeader, endpoint.Get(read, h.listInvitations), endpoint.Post(write, h.invite)),
-		endpoint.NewRoute(prefix+"invitation/{id}", endpoint.OnLeader, endpoint.Delete(write, h.revokeInvitation)),
+		endpoint.NewRoute(prefix+"invitations", endpoint.OnLeader, endpoint.Get(read, h.listInvitations), endpoint.Post(write, whenCurrent(h.invite))),
+		endpoint.NewRoute(prefix+"invitation/{id}", endpoint.OnLeader, endpoint.Delete(write, whenCurrent(h.revokeInvitation))),
 		endpoint.NewRoute(prefix+"hosts", endpoint.OnLeader, endpoint.Get(read, h.listHosts)),
-		endpoint.NewRoute(prefix+"host/{node}", endpoint.OnLeader, endpoint.Delete(write, h.revokeHost)),
-		endpoint.NewRoute(prefix+"datacenter/{name}", endpoint.OnLeader, endpoint.Delete(write, h.revokeDatacenter)),
-		endpoint.NewRoute(prefix+"ca", endpoint.OnLeader, endpoint.Get(endpoint.OperatorRead, h.clusterCA), endpoint.Put(write, h.importCA)),
-		endpoint.NewRoute(prefix+"ca/replace", endpoint.OnLeader, endpoint.Post(write, h.replaceCA)),
+		endpoint.NewRoute(prefix+"host/{node}", endpoint.OnLeader, endpoint.Delete(write, whenCurrent(h.revokeHost))),
+		endpoint.NewRoute(prefix+"datacenter/{name}", endpoint.OnLeader, endpoint.Delete(write, whenCurrent(h.revokeDatacenter))),
+		endpoint.NewRoute(prefix+"ca", endpoint.OnLeader, endpoint.Get(endpoint.OperatorRead, h.clusterCA), endpoint.Put(write, whenCurrent(h.importCA))),
+		endpoint.NewRoute(prefix+"ca/replace", endpoint.OnLeader, endpoint.Post(write, whenCurrent(h.replaceCA))),
+	}
+}
+
+// whenCurrent runs a handler only after the server has confirmed that its state is current. A leader that has just been
+// elected or deposed may lack the latest writes. It could then report a host as revoked already, although that host
+// has enrolled again.
+func whenCurrent(handle endpoint.Handler) endpoint.Handler {
+	return func(r *endpoint.Request) (endpoint.Response, error) {
+		if _, err := r.FreshSnapshot(); err != nil {
+			return endpoint.Response{}, err
+		}
+		return handle(r)
 	}
 }
 
