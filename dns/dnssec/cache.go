@@ -65,7 +65,7 @@ type Signed struct {
 	Records, Signatures []dns.RR
 	Renew               time.Time // when new signatures should be made
 	begins, expires     time.Time
-	signer              keyID // the key that was active; 0 if a file did not name it
+	signer              keyID // the key that signed it; see [Keys.signedByActive] for 0
 }
 
 // Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
@@ -136,7 +136,7 @@ func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, er
 	if err != nil {
 		return nil, err
 	}
-	of := newSigned(s.Records, signatures, k.keys[k.active].id)
+	of := newSigned(s.Records, signatures, k.signerOf(s))
 	kept := *of
 	if !s.AnySerial {
 		kept.Records = nil // the key identifies them
@@ -166,8 +166,17 @@ func newSigned(records, signatures []dns.RR, signer keyID) *Signed {
 	return of
 }
 
-// signedByActive reports whether the active key has signed a cached RRset. Signatures that an older release has saved do
-// not name their key, so the tag decides for those.
+// signerOf returns the key that signs an RRset, or 0 for the DNSKEY set. All keys sign that set, so its signatures stay
+// valid when another of them becomes active.
+func (k *Keys) signerOf(s Set) keyID {
+	if s.Records[0].Header().Rrtype == dns.TypeDNSKEY {
+		return 0
+	}
+	return k.keys[k.active].id
+}
+
+// signedByActive reports whether the active key has signed a cached RRset. The DNSKEY set has no single signer, and the
+// files of older releases do not name one, so the tag decides for those.
 func (k *Keys) signedByActive(s *Signed) bool {
 	if s.signer == 0 {
 		return slices.ContainsFunc(s.Signatures, k.hasActiveTag)

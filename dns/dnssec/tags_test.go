@@ -105,6 +105,29 @@ func TestClientAcceptsTheKeysOfARolloverWithOneTag(t *testing.T) {
 	}
 }
 
+// Without the signatures of the DNSKEY set, none of a client's answers validate while its servers are down.
+func TestSignedKeysOutlastTheSwitchToTheComingKey(t *testing.T) {
+	now := time.Now()
+	coming, err := NewKey(now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rolling, err := newKeys(t).set.Roll(coming, false, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, after := load(t, rolling), load(t, rolling.Next(rolling.DueFirst()))
+
+	cache := NewSignatureCache(1)
+	if _, err := cache.Sign(before, Set{Records: before.Records("consul."), Zone: "consul."}, now); err != nil {
+		t.Fatal(err)
+	}
+
+	if cache.Lookup(after, Set{Records: after.Records("consul."), Zone: "consul."}, now) == nil {
+		t.Error("the DNSKEY set has lost its signatures")
+	}
+}
+
 func TestKeyThatWouldHaveTheTagZeroIsNotUsed(t *testing.T) {
 	zero := zonekeys.Key{Public: []byte{0xff, 0xff, 0xfb, 0xf2}}
 	zeroOnceRevoked := zonekeys.Key{Public: []byte{0xff, 0xff, 0xfb, 0x72}}
