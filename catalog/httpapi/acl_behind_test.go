@@ -134,7 +134,8 @@ func TestBootstrapTokenIsShownBeforeAFollowerHasIt(t *testing.T) {
 	})
 }
 
-// With an index that it has reached already, a secondary would report a deleted token as gone while its copy still works.
+// A secondary datacenter holds its response back until its copies have reached the index in this header. If that index
+// were an old one, the secondary would report a token as deleted while its copy still works.
 func TestSecondaryWaitsForAWriteThatAFollowerLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, follower := newHangingFollower(t)

@@ -28,10 +28,10 @@ type committed struct {
 }
 
 // replay applies a committed change to a copy of the tables that it was made from. This server does not know the
-// change's raft index, so the row has 0 there, and a secondary datacenter waits for the first change after those tables.
+// raft index of the change. So the row's ModifyIndex is 0, and the returned index is the lowest that the change can have.
 func replay(before *state.Snapshot, c acl.Change) (committed, error) {
 	tables, err := before.ACL().Apply(0, c)
-	if err != nil { // the change succeeded only because another one came first
+	if err != nil { // the leader applied the change to newer tables than these
 		return committed{}, catalog.Errorf(catalog.Unavailable, "the change was applied, but this server is behind and cannot show the result: %s", err)
 	}
 	return committed{tables: tables, index: before.ACLIndex() + 1}, nil
