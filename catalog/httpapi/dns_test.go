@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -175,14 +176,69 @@ func TestDNSKeysAndRecords(t *testing.T) {
 	}
 }
 
-// fakeSigner makes keys of the right size.
+// fakeSigner makes keys of the right size, each with another tag.
 type fakeSigner struct{ nonSigners []string }
 
-func (fakeSigner) NewKey() (zonekeys.Key, error) {
-	return zonekeys.Key{Public: make([]byte, 64), Private: []byte{1}}, nil
+var fakeKeys atomic.Uint32 // how many keys fakeSigner has made
+
+// fakeKey returns a key whose public part starts with these bytes.
+func fakeKey(start ...byte) zonekeys.Key {
+	public := make([]byte, 64)
+	copy(public, start)
+	return zonekeys.Key{Public: public, Private: []byte{1}}
 }
+
+func (fakeSigner) NewKey() (zonekeys.Key, error) { return fakeKey(byte(fakeKeys.Add(1))), nil }
+
 func (fakeSigner) Anchors(*zonekeys.Set) ([]api.DNSSECZone, error) { return nil, nil }
 func (s fakeSigner) NonSigners() []string                          { return s.nonSigners }
+
+// listedSigner returns the keys of a list, in order.
+type listedSigner struct {
+	fakeSigner
+	keys []zonekeys.Key
+}
+
+func (s *listedSigner) NewKey() (key zonekeys.Key, err error) {
+	key, s.keys = s.keys[0], s.keys[1:]
+	return key, nil
+}
+
+func TestRolloverTakesAKeyWithAnotherTag(t *testing.T) {
+	active, usable := fakeKey(1, 0), fakeKey(2, 0)
+	for name, unusable := range map[string]zonekeys.Key{
+		"the same tag":                   fakeKey(0, 0, 1, 0),
+		"the active key's, once revoked": fakeKey(1, 128),
+		"once revoked, the active key's": fakeKey(0, 128),
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, func(_ *Config, d *Deps) { d.Zones = &listedSigner{keys: []zonekeys.Key{active, unusable, usable}} })
+			f.reachLevel()
+
+			f.do("PUT", "/v1/operator/dnssec", `{"Action": "enable"}`)
+			f.do("PUT", "/v1/operator/dnssec", `{"Action": "roll"}`)
+
+			if got := f.state.Snapshot().ZoneKeySet().Find(zonekeys.Coming).Tag(); got != usable.Tag() {
+				t.Errorf("the coming key has the tag %d, want %d", got, usable.Tag())
+			}
+		})
+	}
+}
+
+func TestImportRefusesAKeyThatCannotSign(t *testing.T) {
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Zones = fakeSigner{} })
+	f.reachLevel()
+	keys, err := json.Marshal(zonekeys.New(fakeKey(0xff, 0xff, 0xfb, 0xf2), time.Hour, time.Time{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r := f.do("PUT", "/v1/operator/dnssec/keys", string(keys))
+
+	if want := "the active key has the tag 0"; r.status != 400 || !strings.Contains(r.body, want) {
+		t.Errorf("got %d %s, want 400 %s", r.status, r.body, want)
+	}
+}
 
 func TestRolloverIsDatedByTheCommonTime(t *testing.T) {
 	const behind = 40 * 24 * time.Hour

@@ -51,6 +51,12 @@ func (k *Key) Tag() uint16 {
 	return uint16(tag + tag>>16&0xffff)
 }
 
+// Tags returns both tags that a key has in its life: before its revocation, and after.
+func (k *Key) Tags() []uint16 {
+	inUse, revoked := Key{Public: k.Public}, Key{Public: k.Public, State: Revoked}
+	return []uint16{inUse.Tag(), revoked.Tag()}
+}
+
 // Secret never shows in logs.
 type Secret []byte
 
@@ -93,6 +99,22 @@ func (s *Set) Find(state State) *Key {
 		}
 	}
 	return nil
+}
+
+// HasTagOf reports whether a new key would ever have the same tag as a key in the set. BIND can fail to validate a zone
+// in which two keys share a tag. A nil set has no tags.
+func (s *Set) HasTagOf(key Key) bool {
+	if s == nil {
+		return false
+	}
+	for _, k := range s.Keys {
+		for _, tag := range k.Tags() {
+			if slices.Contains(key.Tags(), tag) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Redact returns the set without private keys, for client agents and operators.

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/miekg/dns"
@@ -57,9 +58,7 @@ func firstThatCanSign(generate func(time.Time) (zonekeys.Key, error), now time.T
 
 // canSign reports whether a key can sign, now and after its revocation. miekg/dns refuses to sign with the tag 0.
 func canSign(key zonekeys.Key) bool {
-	revoked := key
-	revoked.State = zonekeys.Revoked
-	return key.Tag() != 0 && revoked.Tag() != 0
+	return !slices.Contains(key.Tags(), 0)
 }
 
 func generateKey(now time.Time) (zonekeys.Key, error) {

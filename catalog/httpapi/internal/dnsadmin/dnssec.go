@@ -104,7 +104,7 @@ func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody, now time.Ti
 		if old != nil && body.Action == "enable" {
 			return nil, catalog.Errorf(catalog.Conflict, "the DNS zones are signed already")
 		}
-		key, err := h.Zones.NewKey()
+		key, err := h.newKeyBeside(old)
 		if err != nil {
 			return nil, err
 		}
@@ -125,6 +125,16 @@ func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody, now time.Ti
 		}
 	}
 	return next, nil // nil for "disable"
+}
+
+// newKeyBeside generates a key whose tags no key in the set has.
+func (h *handlers) newKeyBeside(set *zonekeys.Set) (zonekeys.Key, error) {
+	for {
+		key, err := h.Zones.NewKey()
+		if err != nil || !set.HasTagOf(key) {
+			return key, err
+		}
+	}
 }
 
 func (h *handlers) setZoneKeys(r *endpoint.Request, old, next *zonekeys.Set) (endpoint.Response, error) {
@@ -174,6 +184,12 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 	}
 	if err := next.Valid(); err != nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	}
+	for _, k := range next.Keys {
+		if k.Tag() == 0 {
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "the %s key has the tag 0, with which muster cannot sign; "+
+				"create a new key with `muster dnssec disable` and `muster dnssec enable` where this one was exported", k.State)
+		}
 	}
 	if _, err := h.Zones.Anchors(next); err != nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
