@@ -65,7 +65,7 @@ type Signed struct {
 	Records, Signatures []dns.RR
 	Renew               time.Time // when new signatures should be made
 	begins, expires     time.Time
-	signer              keyID // the key that signed it; see [Keys.signedByActive] for 0
+	signer              keyID // 0 for the DNSKEY set, and if an older release saved the signatures
 }
 
 // Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
@@ -175,8 +175,8 @@ func (k *Keys) signerOf(s Set) keyID {
 	return k.keys[k.active].id
 }
 
-// signedByActive reports whether the active key has signed a cached RRset. The DNSKEY set has no single signer, and the
-// files of older releases do not name one, so the tag decides for those.
+// signedByActive reports whether the active key has signed a cached RRset. If the cache does not know the signer, a
+// signature with the active key's tag is enough.
 func (k *Keys) signedByActive(s *Signed) bool {
 	if s.signer == 0 {
 		return slices.ContainsFunc(s.Signatures, k.hasActiveTag)

@@ -26,7 +26,8 @@ type savedSet struct {
 	// Message is a DNS message. The answer section has the signatures, and the authority section the SOA record of a
 	// set with AnySerial.
 	Message []byte
-	// Signer is a hash of the public key that signed the set. Older releases neither write nor read it.
+	// Signer is a hash of the public key that signed the set. The DNSKEY set has none, and older releases neither
+	// write nor read it.
 	Signer keyID `json:",omitempty"`
 }
 

@@ -31,7 +31,7 @@ type committed struct {
 // raft index of the change. So the row's ModifyIndex is 0, and the returned index is the lowest that the change can have.
 func replay(before *state.Snapshot, c acl.Change) (committed, error) {
 	tables, err := before.ACL().Apply(0, c)
-	if err != nil { // the leader applied the change to newer tables than these
+	if err != nil { // the change succeeded at the leader, whose tables were newer
 		return committed{}, catalog.Errorf(catalog.Unavailable, "the change was applied, but this server is behind and cannot show the result: %s", err)
 	}
 	return committed{tables: tables, index: before.ACLIndex() + 1}, nil

@@ -127,7 +127,7 @@ func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody, now time.Ti
 	return next, nil // nil for "disable"
 }
 
-// newKeyBeside generates a key whose tags no key in the set has.
+// newKeyBeside generates a key that shares no tag with a key in the set.
 func (h *handlers) newKeyBeside(set *zonekeys.Set) (zonekeys.Key, error) {
 	for {
 		key, err := h.Zones.NewKey()
@@ -188,7 +188,7 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 	for _, k := range next.Keys {
 		if k.Tag() == 0 {
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "the %s key has the tag 0, with which muster cannot sign; "+
-				"create a new key with `muster dnssec disable` and `muster dnssec enable` where this one was exported", k.State)
+				"in the datacenter that it comes from, run `muster dnssec disable -anchors-removed` and `muster dnssec enable`, and export the new key", k.State)
 		}
 	}
 	if _, err := h.Zones.Anchors(next); err != nil {
