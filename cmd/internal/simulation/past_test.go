@@ -20,6 +20,23 @@ type moment struct {
 	want    model.Expectation
 }
 
+// compare returns an error unless the healthy instances are those that the model expects. It is only for an answer
+// without doubts, because an instance that was deregistered during a gap in the history can have lost its registration.
+func (m moment) compare(instances []api.PastInstance) error {
+	var healthy []string
+	for _, i := range instances {
+		if i.Status != string(model.Passing) && i.Status != string(model.Warning) {
+			continue
+		}
+		if i.Registration == nil {
+			return fmt.Errorf("%s on %s is %s, but has no registration", i.ID, i.Node, i.Status)
+		}
+		healthy = append(healthy, fmt.Sprint(i.Registration.Port, " ", i.Registration.Address))
+	}
+	slices.Sort(healthy)
+	return m.want.Check(slices.Compact(healthy), 0)
+}
+
 // rememberMoment notes what the history must later say about now.
 func (c *cluster) rememberMoment(at *host) {
 	service := pick(c, plan.ServiceNames...)
@@ -50,12 +67,8 @@ func (c *cluster) checkPast(h *host) {
 		if begins := historyBegins.FindStringSubmatch(r.body); r.status == http.StatusBadRequest && begins != nil {
 			past.Server, past.Doubts = begins[1], []string{r.body}
 		}
-		var healthy []string
 		for _, i := range past.Instances {
-			switch i.Status {
-			case string(model.Passing), string(model.Warning):
-				healthy = append(healthy, fmt.Sprint(i.Registration.Port, " ", i.Registration.Address))
-			case api.StatusUnknown:
+			if i.Status == api.StatusUnknown {
 				past.Doubts = append(past.Doubts, i.ID+" is unknown")
 			}
 		}
@@ -68,7 +81,7 @@ func (c *cluster) checkPast(h *host) {
 			continue
 		}
 		if err == nil {
-			err = m.want.Check(slices.Compact(slices.Sorted(slices.Values(healthy))), 0)
+			err = m.compare(past.Instances)
 		}
 		if err != nil {
 			broken("the history tells the past", "%s, %s at %s from %s: %v", h.Label, m.service, m.at.Format("15:04:05.000"), past.Server, err)
