@@ -106,13 +106,13 @@ type rewound struct {
 }
 
 // undoTo takes the state before a later event. The first one has the health, and the first that changes the
-// registration has that.
+// registration has that. An instance that was not registered gets none, because a later one may differ.
 func (i *rewound) undoTo(was *api.HistoryState) {
 	switch {
 	case was == nil:
 	case !i.decided:
 		i.HistoryState = *was
-	case i.Registration == nil:
+	case i.Registration == nil && i.Status != "":
 		i.Registration = was.Registration
 	}
 	i.decided = true

@@ -191,6 +191,25 @@ func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 	})
 }
 
+// A container often returns with another address. That address says nothing about the time in which it was gone.
+func TestDeregisteredInstanceLacksItsNextRegistration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		s.commit(deploy, register("n1", "web-1", "old"))
+		s.commit(deploy, &command.Deregister{Node: "n1", ServiceID: "web-1"})
+		gone := time.Now()
+		s.commit(deploy, register("n1", "web-1", "new"))
+
+		_, past := s.instancesAt(gone)
+		if len(past.Instances) != 1 {
+			t.Fatalf("%+v, want one instance", past.Instances)
+		}
+		if i := past.Instances[0]; i.Status != api.StatusDeregistered || i.Registration != nil {
+			t.Errorf("%s with the registration %+v, want deregistered without one", i.Status, i.Registration)
+		}
+	})
+}
+
 func TestPastHasLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, start := newServer(t, ""), time.Now()
