@@ -185,11 +185,8 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 	if err := next.Valid(); err != nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 	}
-	for _, k := range next.Keys {
-		if k.Tag() == 0 {
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "the %s key has the tag 0, with which muster cannot sign; "+
-				"in the datacenter that it comes from, run `muster dnssec disable -anchors-removed` and `muster dnssec enable`, and export the new key", k.State)
-		}
+	if err := refuseTagZero(next); err != nil {
+		return endpoint.Response{}, err
 	}
 	if _, err := h.Zones.Anchors(next); err != nil {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
@@ -203,4 +200,16 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, err
 	}
 	return h.setZoneKeys(r, snap.ZoneKeySet(), next)
+}
+
+// refuseTagZero returns an error if a key has the tag 0, with which miekg/dns refuses to sign.
+func refuseTagZero(set *zonekeys.Set) error {
+	for _, k := range set.Keys {
+		if k.Tag() == 0 {
+			return catalog.Errorf(catalog.Invalid, "the %s key has the tag 0, with which muster cannot sign; "+
+				"in the datacenter that it comes from, remove its trust anchors from all resolvers, "+
+				"run `muster dnssec disable -anchors-removed` and `muster dnssec enable`, and export the new key", k.State)
+		}
+	}
+	return nil
 }
