@@ -3,6 +3,7 @@ package catalog
 import (
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -137,6 +138,14 @@ const (
 	// ServersService is the service that lists the servers.
 	ServersService = "consul"
 )
+
+const lostTagCheckPrefix = "_lost_tag:"
+
+// LostTagCheckID returns the ID of the check that an overlay adds when it takes a tag from an instance. The catalog
+// never stores that check. The tag is quoted, because both tags and IDs may contain colons.
+func LostTagCheckID(instanceID, tag string) string {
+	return lostTagCheckPrefix + instanceID + ":" + strconv.Quote(tag)
+}
 
 // Worst returns the worst status among checks. It is Passing if there are none, and Maintenance if one is a maintenance
 // check.

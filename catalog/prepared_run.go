@@ -126,11 +126,21 @@ func (s *ServiceQuery) targets(home string, source QuerySource) (fit, lost []Que
 func (s *ServiceQuery) Matches(e *Entry) bool {
 	for _, tag := range s.Tags {
 		unwanted, not := strings.CutPrefix(tag, "!")
-		if not && e.Instance.HasTag(unwanted) || !not && !e.Instance.HasTag(tag) {
+		if not && e.hasCommittedTag(unwanted) || !not && !e.Instance.HasTag(tag) {
 			return false
 		}
 	}
 	return hasPairs(e.Node.Meta, s.NodeMeta) && hasPairs(e.Instance.Meta, s.ServiceMeta)
+}
+
+// hasCommittedTag reports whether the catalog has a tag on an instance, even if an overlay has taken the tag away. The
+// loss of a tag must not add the instance to an answer before it is committed, because the same change may have given
+// the instance another excluded tag, and gossip does not report that.
+func (e *Entry) hasCommittedTag(tag string) bool {
+	marksLoss := func(c *Check) bool {
+		return strings.HasPrefix(c.ID, lostTagCheckPrefix) && EqualFold(c.ID, LostTagCheckID(e.Instance.ID, tag))
+	}
+	return e.Instance.HasTag(tag) || slices.ContainsFunc(e.Checks, marksLoss)
 }
 
 func hasPairs(have, want map[string]string) bool {

@@ -25,7 +25,7 @@ const (
 	Maintenance
 	// Removed is Maintenance for a registration that is gone.
 	Removed
-	// Untagged takes the instance out of the answers for one tag.
+	// Untagged takes the instance out of the answers for one tag. A query that excludes the tag still leaves it out.
 	Untagged
 	// HostDown is Failed on weaker evidence. A name's last instances stay.
 	HostDown
@@ -224,7 +224,7 @@ func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
 	case Untagged:
 		i.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return tag == x.Tag })
 		t.putInstance(i)
-		c.ID += ":" + x.Tag
+		c.ID = catalog.LostTagCheckID(i.ID, x.Tag)
 	}
 	if !t.failsFirstCheck(i, x) {
 		passing := c

@@ -17,15 +17,21 @@ import (
 	"muster/dns/resolve"
 )
 
-// nodesIn returns the sorted nodes of a [guardedFleet] whose addresses are in an answer.
+// nodesIn is [nodesFor] for a name under service.consul.
 func nodesIn(t *testing.T, snap *state.Snapshot, name string) string {
+	t.Helper()
+	return nodesFor(t, snap, name+".service.consul.")
+}
+
+// nodesFor returns the sorted nodes of a [guardedFleet] whose addresses are in an answer.
+func nodesFor(t *testing.T, snap *state.Snapshot, name string) string {
 	t.Helper()
 	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
 	var nodes []byte
-	for _, rr := range r.Resolve(resolve.Question{Name: name + ".service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: snap, Ready: true}, rand.New(rand.NewPCG(1, 2))).Answer {
+	for _, rr := range r.Resolve(resolve.Question{Name: name, Type: mdns.TypeA}, resolve.View{Snapshot: snap, Ready: true}, rand.New(rand.NewPCG(1, 2))).Answer {
 		nodes = append(nodes, 'a'-1+rr.(*mdns.A).A.To4()[3])
 	}
 	slices.Sort(nodes)
@@ -66,6 +72,48 @@ func TestOverlay(t *testing.T) {
 		if got := nodesIn(t, s.Snapshot(), "web") + nodesIn(t, s.Snapshot(), "ta.web"); got != "abcda" {
 			t.Errorf("%s: the committed rows answer %q", tc.name, got)
 		}
+	}
+}
+
+// The instance on node a has lost its tag "ta", and the catalog does not have that change yet.
+func TestOverlayAddsNoInstanceToAQuery(t *testing.T) {
+	for tags, want := range map[string]string{
+		"":        "abc",
+		"!ta":     "bc",
+		"!TA":     "bc",
+		"!tb":     "ac",
+		"!ta !tb": "c",
+		"tb !ta":  "b",
+		"ta":      "",
+	} {
+		s := guardedFleet(t, "a b c", nil)
+		query := dnstest.QueryFor("web")
+		query.Tags = strings.Fields(tags)
+		dnstest.AddPreparedQueries(t, s, catalog.PreparedQuery{Name: "q", Service: query})
+		o := state.NewOverlay(s)
+		o.Set([]state.Exclusion{{Node: "a", ID: "web", Kind: state.Untagged, Tag: "ta"}})
+
+		if got := nodesFor(t, o.Snapshot(), "q.query.consul."); got != want {
+			t.Errorf("tags %q: %q, want %q", tags, got, want)
+		}
+	}
+}
+
+// Node a has the instances "web" and "web:ta". The first loses the tag "ta" after the second has failed.
+func TestLostTagHidesNoFailure(t *testing.T) {
+	s := guardedFleet(t, "a", nil)
+	dnstest.Apply(t, s, &command.Register{
+		Node: catalog.Node{Name: "a"}, SkipNodeUpdate: true,
+		Instance: &catalog.Instance{ID: "web:ta", Name: "api", Port: 81, Weights: catalog.DefaultWeights},
+	})
+	o := state.NewOverlay(s)
+	o.Set([]state.Exclusion{
+		{Node: "a", ID: "web:ta", Kind: state.Failed},
+		{Node: "a", ID: "web", Kind: state.Untagged, Tag: "ta"},
+	})
+
+	if before, after := nodesIn(t, s.Snapshot(), "api"), nodesIn(t, o.Snapshot(), "api"); before != "a" || after != "" {
+		t.Errorf("%q in the catalog and %q with the overlay, want %q and nothing", before, after, "a")
 	}
 }
 
