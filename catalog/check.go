@@ -141,8 +141,11 @@ const (
 
 const lostTagCheckPrefix = "_lost_tag:"
 
-// LostTagCheckID returns the ID of the check that an overlay adds when it takes a tag from an instance. The catalog
-// never stores that check. The tag is quoted, because both tags and IDs may contain colons.
+// MarksLostTag reports whether a check has an ID from [LostTagCheckID].
+func (c *Check) MarksLostTag() bool { return strings.HasPrefix(c.ID, lostTagCheckPrefix) }
+
+// LostTagCheckID returns the ID of the check that an overlay adds when it takes a tag from an instance. The tag is
+// quoted, because both tags and IDs may contain colons.
 func LostTagCheckID(instanceID, tag string) string {
 	return lostTagCheckPrefix + instanceID + ":" + strconv.Quote(tag)
 }

@@ -138,7 +138,7 @@ func (s *ServiceQuery) Matches(e *Entry) bool {
 // the instance another excluded tag, and gossip does not report that.
 func (e *Entry) hasCommittedTag(tag string) bool {
 	marksLoss := func(c *Check) bool {
-		return strings.HasPrefix(c.ID, lostTagCheckPrefix) && EqualFold(c.ID, LostTagCheckID(e.Instance.ID, tag))
+		return c.MarksLostTag() && EqualFold(c.ID, LostTagCheckID(e.Instance.ID, tag))
 	}
 	return e.Instance.HasTag(tag) || slices.ContainsFunc(e.Checks, marksLoss)
 }

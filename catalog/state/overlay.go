@@ -25,7 +25,7 @@ const (
 	Maintenance
 	// Removed is Maintenance for a registration that is gone.
 	Removed
-	// Untagged takes the instance out of the answers for one tag. A query that excludes the tag still leaves it out.
+	// Untagged takes the instance out of the answers for one tag. The instance does not enter a query that excludes the tag.
 	Untagged
 	// HostDown is Failed on weaker evidence. A name's last instances stay.
 	HostDown

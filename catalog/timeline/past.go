@@ -106,7 +106,8 @@ type rewound struct {
 }
 
 // undoTo takes the state before a later event. The first one has the health, and the first that changes the
-// registration has that. An instance that was not registered gets none, because a later one may differ.
+// registration has that. An instance that was not registered at that moment gets no registration, because its next
+// registration may differ.
 func (i *rewound) undoTo(was *api.HistoryState) {
 	switch {
 	case was == nil:

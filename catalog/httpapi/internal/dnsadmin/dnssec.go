@@ -207,7 +207,7 @@ func refuseTagZero(set *zonekeys.Set) error {
 	for _, k := range set.Keys {
 		if k.Tag() == 0 {
 			return catalog.Errorf(catalog.Invalid, "the %s key has the tag 0, with which muster cannot sign; "+
-				"in the datacenter that it comes from, remove its trust anchors from all resolvers, "+
+				"remove its trust anchors from all resolvers; then, in the datacenter that it comes from, "+
 				"run `muster dnssec disable -anchors-removed` and `muster dnssec enable`, and export the new key", k.State)
 		}
 	}

@@ -121,7 +121,7 @@ func standingText(dc resolve.Standing) string {
 func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Datacenter: c.Datacenter, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
-		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
+		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: describeVerdict(c),
 		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late, OutOfReach: c.OutOfReach,
 	}
 	switch {
@@ -131,14 +131,6 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.Guard, out.GuardWhy = string(c.Health), c.Health.Describe()
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
-	}
-	switch {
-	case c.OutOfReach && out.In:
-		out.Why = "this agent cannot reach its host, but no others can take its place"
-	case c.Late && out.In:
-		out.Why = health.DescribeLateness(c.Checks) + ", but too few others are known to do better"
-	case out.Verdict == string(health.Overdue):
-		out.Why = health.DescribeLateness(c.Checks) + ", and enough others can take over"
 	}
 	if i := c.Instance; i != nil {
 		out.ID, out.Service, out.Port, out.Source = i.ID, i.Name, i.Port, x.Sources.Of(i)
@@ -164,6 +156,21 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		}
 	}
 	return out
+}
+
+// describeVerdict says why an instance is in an answer, or why it is not.
+func describeVerdict(c *resolve.Considered) string {
+	switch {
+	case c.OutOfReach && c.Verdict.In():
+		return "this agent cannot reach its host, but no others can take its place"
+	case c.Late && c.Verdict.In():
+		return health.DescribeLateness(c.Checks) + ", but too few others are known to do better"
+	case c.Verdict.Code() == string(health.Overdue):
+		return health.DescribeLateness(c.Checks) + ", and enough others can take over"
+	case c.Verdict == resolve.Unwanted && slices.ContainsFunc(c.Checks, (*catalog.Check).MarksLostTag):
+		return c.Verdict.String() + "; a change of its tags can add it only once the catalog has that change"
+	}
+	return c.Verdict.String()
 }
 
 // hostFailure returns the reason if a check fails an instance because of its agent, or else "".
