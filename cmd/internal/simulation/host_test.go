@@ -195,6 +195,9 @@ func (c *cluster) stopAgent(h *host, how string) {
 	if h.agent != nil {
 		c.world.Stopped(h.Label, how != "power-cut")
 	}
+	if how == "power-cut" {
+		c.world.LostPower(h.Label)
+	}
 	c.terminate(h, how)
 	if h.Server {
 		c.world.Election()

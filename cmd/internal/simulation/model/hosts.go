@@ -187,9 +187,6 @@ func (w *World) Stopped(label string, servicesRun bool) {
 	h, within := w.hosts[label], w.deathTime(DeathTime)
 	if servicesRun {
 		within += GraceTime
-	} else {
-		h.vanished = time.Now()
-		h.powerless = true
 	}
 	h.started = time.Time{}
 	h.fallBehind()
@@ -208,6 +205,13 @@ func (w *World) Stopped(label string, servicesRun bool) {
 			}
 		}
 	}
+}
+
+// LostPower says that a host has vanished, and has lost what was not yet on its disk. Its agent may have stopped before.
+func (w *World) LostPower(label string) {
+	h := w.hosts[label]
+	h.vanished = time.Now()
+	h.powerless = true
 }
 
 // ServicesRun says that the instances of a stopped agent accept connections again. If its node has not failed yet, that delays it.
