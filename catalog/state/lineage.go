@@ -91,7 +91,7 @@ func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
 // Ancestry returns the lineage of the state and its origins.
 func (s *Snapshot) Ancestry() catalog.Ancestry { return scalarsOf(s).ancestry() }
 
-// LineageChanged returns a channel that closes when the lineage may have changed.
+// LineageChanged returns a channel that closes when the lineage or the level may have changed.
 func (s *Snapshot) LineageChanged() <-chan struct{} { return s.watch(watchLineage()) }
 
 func (t *scalars) ancestry() catalog.Ancestry {

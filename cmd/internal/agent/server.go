@@ -134,6 +134,7 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		Setting:        func() int { return a.config().MaxLevel },
 		FormerSettings: func() bool { return a.config().HasFormerSettings() },
 		Level:          func() int { return self.Snapshot().Level() },
+		LevelChanged:   func() <-chan struct{} { return self.Snapshot().LineageChanged() },
 		Logger:         a.logs.With("component", "cluster"),
 	})
 	if err != nil {

@@ -36,6 +36,8 @@ type Config struct {
 	Logger  *slog.Logger
 	// FormerSettings reports whether the server runs with its last accepted settings, because its files are wrong.
 	FormerSettings func() bool
+	// LevelChanged returns a channel that is closed when Level may have changed.
+	LevelChanged func() <-chan struct{}
 }
 
 // Keeper remembers the limit of the level on one server. Its methods are safe for concurrent use, but only one may Run.
@@ -92,11 +94,12 @@ func (k *Keeper) Remembered() int {
 // Changed returns a channel that is closed when the remembered limit changes.
 func (k *Keeper) Changed() <-chan struct{} { return k.changes.Changed() }
 
-// Run follows the servers of the datacenter until ctx ends. servers also returns a channel that is closed when they change.
-// They include this one, whose tags change with its setting and with the cluster's level.
+// Run follows the cluster's level and the servers of the datacenter until ctx ends. servers also returns a channel that
+// is closed when they change. They include this one, whose tags change with its setting.
 func (k *Keeper) Run(ctx context.Context, servers func() ([]gossip.Member, <-chan struct{})) {
 	for {
 		members, changed := servers()
+		levelChanged := k.cfg.LevelChanged()
 
 		if err := k.update(members); err != nil {
 			k.cfg.Logger.Error("cannot save max_level, trying again: keep the key in the files until this stops", "error", err)
@@ -111,6 +114,7 @@ func (k *Keeper) Run(ctx context.Context, servers func() ([]gossip.Member, <-cha
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-levelChanged:
 		}
 	}
 }

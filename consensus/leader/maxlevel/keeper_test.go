@@ -1,14 +1,19 @@
 package maxlevel
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"muster/catalog"
+	"muster/catalog/pkg/notify"
 	"muster/consensus/gossip"
 )
 
@@ -131,6 +136,46 @@ func TestLimit(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The tag of a server with the newest max_level is the same before and after the level rises. The other servers' new tags
+// may arrive before it has applied the new level, so gossip does not wake it afterwards.
+func TestMarkGoesWhenOnlyTheLevelChanges(t *testing.T) {
+	dir := t.TempDir()
+	mark := filepath.Join(dir, "kept-level.5")
+	if err := os.WriteFile(mark, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		var level atomic.Int64
+		var levelChanges notify.Notifier
+		level.Store(5)
+
+		k, err := Open(Config{
+			Dir:          dir,
+			Level:        func() int { return int(level.Load()) },
+			LevelChanged: levelChanges.Changed,
+			Logger:       slog.New(slog.DiscardHandler),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		servers := []gossip.Member{{Name: "a", Tags: map[string]string{tagSet: strconv.Itoa(catalog.Level)}}}
+		go k.Run(t.Context(), func() ([]gossip.Member, <-chan struct{}) { return servers, nil })
+		synctest.Wait()
+		if _, err := os.Stat(mark); err != nil {
+			t.Fatalf("before the level rises: %v, want the mark", err)
+		}
+
+		level.Store(catalog.Level)
+		levelChanges.Notify()
+		synctest.Wait()
+		if _, err := os.Stat(mark); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("after the level has risen: the error of stat is %v, want no such file", err)
+		}
+	})
 }
 
 func TestLimitHoldsWhileTheDiskRefusesIt(t *testing.T) {
