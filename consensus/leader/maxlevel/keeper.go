@@ -95,7 +95,7 @@ func (k *Keeper) Remembered() int {
 func (k *Keeper) Changed() <-chan struct{} { return k.changes.Changed() }
 
 // Run follows the cluster's level and the servers of the datacenter until ctx ends. servers also returns a channel that
-// is closed when they change. They include this one, whose tags change with its setting.
+// is closed when the servers change. They include this one, whose tags change with its setting.
 func (k *Keeper) Run(ctx context.Context, servers func() ([]gossip.Member, <-chan struct{})) {
 	for {
 		members, changed := servers()

@@ -139,7 +139,7 @@ func TestLimit(t *testing.T) {
 }
 
 // The tag of a server with the newest max_level is the same before and after the level rises. The other servers' new tags
-// may arrive before it has applied the new level, so gossip does not wake it afterwards.
+// may arrive before this server has applied the new level, so gossip does not wake it afterwards.
 func TestMarkGoesWhenOnlyTheLevelChanges(t *testing.T) {
 	dir := t.TempDir()
 	mark := filepath.Join(dir, "kept-level.5")

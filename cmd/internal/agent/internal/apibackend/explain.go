@@ -168,7 +168,7 @@ func describeVerdict(c *resolve.Considered) string {
 	case c.Verdict.Code() == string(health.Overdue):
 		return health.DescribeLateness(c.Checks) + ", and enough others can take over"
 	case c.Verdict == resolve.Unwanted && slices.ContainsFunc(c.Checks, (*catalog.Check).MarksLostTag):
-		return c.Verdict.String() + "; a change of its tags can add it only once the catalog has that change"
+		return c.Verdict.String() + "; if the query excludes the lost tag, the instance stays out until the catalog has the change"
 	}
 	return c.Verdict.String()
 }

@@ -12,7 +12,7 @@ func TestLostTagIsExplained(t *testing.T) {
 	const unwanted = "does not have the tags and meta that the query requires"
 	for check, want := range map[string]string{
 		"service:web":                        unwanted,
-		catalog.LostTagCheckID("web", "old"): unwanted + "; a change of its tags can add it only once the catalog has that change",
+		catalog.LostTagCheckID("web", "old"): unwanted + "; if the query excludes the lost tag, the instance stays out until the catalog has the change",
 	} {
 		c := &resolve.Considered{Verdict: resolve.Unwanted}
 		c.Checks = []*catalog.Check{{ID: check}}
