@@ -36,7 +36,14 @@ func TestGeneratedLogsHaveTheReleasedEffects(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			for seed, want := range strings.Fields(string(recorded))[:tc.logs] {
+			// Under the race detector, the full set takes longer than all other tests of the package together. A few logs
+			// are enough there, because one goroutine applies their commands, and only the restores run concurrently.
+			logs := tc.logs
+			if raceDetector {
+				logs = min(logs, 8)
+			}
+
+			for seed, want := range strings.Fields(string(recorded))[:logs] {
 				if got := sumOfLog(t, tc.play, seed); got != want {
 					t.Errorf("the effects of log %d have the checksum %s, but in 0.8.0 they had %s", seed, got, want)
 				}

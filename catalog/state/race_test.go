@@ -7,6 +7,8 @@ import (
 	"os"
 )
 
+const raceDetector = true
+
 // The race detector makes this package's property tests take minutes, so they try fewer cases under it. The flag
 // -rapid.checks or RAPID_CHECKS sets another number.
 func init() {
