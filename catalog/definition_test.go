@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestValidateService(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestApplyErrors(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestBootstrapsOnce(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestOneSlowVoteEndsWithItsElection(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // simulate runs a test in virtual time, so that its timeouts cost nothing and do not depend on the machine's load. The

@@ -16,7 +16,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestFailedSyncStopsTheReplica(t *testing.T) {

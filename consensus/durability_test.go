@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/disk"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // crashDir is the environment variable that makes the test binary run writeUntilKilled.

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestElectionRank(t *testing.T) {

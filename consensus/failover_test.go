@@ -11,7 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestDeadLeaderIsReplaced(t *testing.T) {

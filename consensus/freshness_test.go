@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // A new member gets the log in batches, and is ready only after the last.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // A heartbeat is the first that a leader hears of its successor, and a write follows at once.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // sentSnapshot is a snapshot on its way from the leader to a follower.

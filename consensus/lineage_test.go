@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/raftnet"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestCompareLineages(t *testing.T) {

@@ -1,15 +1,14 @@
 package consensus
 
 import (
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/raftnet"
+	"muster/contrib/testkit/testrace"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMembershipErrors(t *testing.T) {
@@ -194,7 +193,7 @@ func TestWipedServerReturns(t *testing.T) {
 
 // Servers that restart at each other's addresses keep their identities, and the configuration can then be corrected.
 func TestMembersExchangeAddresses(t *testing.T) {
-	skipUnderRace(t)
+	testrace.SkipMovingServers(t)
 	for _, tc := range []struct {
 		name  string
 		moved []int // these members take the address of the next one in the list
@@ -258,15 +257,6 @@ func TestMembersExchangeAddresses(t *testing.T) {
 				return true
 			})
 		})
-	}
-}
-
-// skipUnderRace skips a test that changes the addresses of running members. Raft 1.7.3 then reads a follower's ID
-// without its lock (updateLastAppended). The ID does not change, so the race is harmless.
-func skipUnderRace(t *testing.T) {
-	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("raft 1.7.3 has a harmless race of its own here; the run without race detector has this test")
 	}
 }
 

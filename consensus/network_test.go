@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/memnet"
+	"muster/contrib/testkit/memnet"
 )
 
 // network connects servers in memory, so it works in virtual time. Each server is a process with a loopback address on

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // slowCluster is a cluster of three whose members can be held up while they write a snapshot.

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestReadModes(t *testing.T) {

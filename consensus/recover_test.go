@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestParsePeers(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // idleTime is how long the cluster in restartAlone runs after its last write.

@@ -17,8 +17,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMain(m *testing.M) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 // A follower applies entries, but its answer is lost. It takes a snapshot and restarts, which empties its log. The leader

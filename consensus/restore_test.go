@@ -20,10 +20,10 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/disk"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestRestoreReachesEveryMember(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/raftnet"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestLastProvenEntry(t *testing.T) {

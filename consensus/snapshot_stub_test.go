@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 // A restart empties a log that has nothing after the server's own snapshot.

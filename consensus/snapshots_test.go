@@ -14,8 +14,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestSnapshotCompactsTheLog(t *testing.T) {

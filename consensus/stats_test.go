@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

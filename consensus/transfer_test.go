@@ -11,7 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // keepWriting writes to a member until stop is called. stop returns the duration of the slowest write.

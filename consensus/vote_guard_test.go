@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestVoteGuard(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testseed"
+	"muster/contrib/testkit/testseed"
 	"muster/dns/dnstest"
 )
 

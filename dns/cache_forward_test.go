@@ -17,8 +17,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testsize"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

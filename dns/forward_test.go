@@ -8,8 +8,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/testhost"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testhost"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

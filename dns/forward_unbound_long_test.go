@@ -18,9 +18,9 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
-	"muster/catalog/pkg/memnet"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/memnet"
+	"muster/contrib/testkit/testwait"
 )
 
 // crashableListener is a listener that can close all its connections.

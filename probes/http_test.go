@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestHTTPMalformedResponses(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/health"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // listenShared listens with SO_REUSEPORT. It skips the test without IPv6 or sock_diag.

@@ -25,9 +25,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/health"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // serveBus returns the path of a socket whose connections serve handles.

@@ -16,7 +16,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // The commands and the web UI take a short cause from a check's output. Their tests read testdata/outputs.json. This test

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // sleeper starts an idle process. end kills it and optionally reaps it.

@@ -16,9 +16,9 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/probes/child"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 // serveUDP starts a UDP server and returns its address. answer returns the reply to a datagram, or nil for none.

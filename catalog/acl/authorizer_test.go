@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 func mustParse(t testing.TB, texts ...string) [][]Rule {

@@ -12,8 +12,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testenv"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testenv"
 )
 
 var about = About{Term: 3, Created: time.Date(2026, 11, 23, 9, 30, 0, 0, time.FixedZone("", 3600)), Datacenter: "dc1", Node: "n1", Build: "1.2.3"}

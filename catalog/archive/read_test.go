@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog/command"
-	_ "muster/catalog/pkg/testseed"
 	"muster/catalog/state"
+	_ "muster/contrib/testkit/testseed"
 )
 
 // refused checks that both Verify and a direct restore reject the data.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestSaveBlamesTheFullDiskAndNotTheSnapshot(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"muster/catalog/command"
-	"muster/catalog/pkg/testenv"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestRoundTrip(t *testing.T) {

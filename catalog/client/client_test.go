@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestAddress(t *testing.T) {

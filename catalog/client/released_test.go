@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 // Programs that were written for an earlier release must still compile.

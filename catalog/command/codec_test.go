@@ -13,7 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/internal/testfill"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 // TestFastCodec compares the fast codec with encoding/json.

@@ -14,7 +14,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestAgentSelf(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"muster/catalog/archive"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // badRequest is a row of badRequests.

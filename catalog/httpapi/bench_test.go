@@ -16,8 +16,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

@@ -21,7 +21,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/admission"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // newGatedAgent returns an agent without a network, and its gates.

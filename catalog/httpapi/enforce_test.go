@@ -21,7 +21,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 	"muster/metrics"
 )
 

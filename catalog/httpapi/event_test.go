@@ -11,7 +11,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // eventNames returns the names of the events in a response.

@@ -16,7 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // proxyTo forwards requests to another fixture, as the server port does.

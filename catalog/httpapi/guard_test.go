@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"muster/catalog/acl"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestHosts(t *testing.T) {

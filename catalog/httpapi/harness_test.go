@@ -23,10 +23,10 @@ import (
 	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/inbox"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/catalog/timeline"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

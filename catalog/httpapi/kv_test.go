@@ -12,7 +12,7 @@ import (
 
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 func TestKeys(t *testing.T) {

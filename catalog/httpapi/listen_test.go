@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // Addresses can share a port, and a wildcard address is reachable over both IP families.

@@ -19,7 +19,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testjwt"
+	"muster/contrib/testkit/testjwt"
 )
 
 // fakeIssuer is a network on which every address serves one key.

@@ -11,8 +11,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestOperatorJSON(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // fakeSessions records renewals and returns what the test sets.

@@ -17,8 +17,8 @@ import (
 	"muster/catalog/archive"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 // fakeSnapshots restores into one state.

@@ -13,7 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 // machine applies random operations to a store, and directly to the catalog.

@@ -14,7 +14,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/internal/rowstream"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)

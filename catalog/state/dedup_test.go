@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 func once(id byte, c command.Command) *command.Once {

@@ -14,7 +14,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
-	"muster/catalog/pkg/testsize"
+	"muster/contrib/testkit/testrace"
+	"muster/contrib/testkit/testsize"
 )
 
 // Old and new servers apply the same log, so a faster way to apply a command must have exactly the old effects. The files
@@ -39,7 +40,7 @@ func TestGeneratedLogsHaveTheReleasedEffects(t *testing.T) {
 			// Under the race detector, the full set takes longer than all other tests of the package together. A few logs
 			// are enough there, because one goroutine applies their commands, and only the restores run concurrently.
 			logs := tc.logs
-			if raceDetector {
+			if testrace.Enabled() {
 				logs = min(logs, 8)
 			}
 

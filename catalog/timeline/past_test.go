@@ -15,8 +15,8 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/health"
-	_ "muster/catalog/pkg/testseed"
 	"muster/catalog/state"
+	_ "muster/contrib/testkit/testseed"
 )
 
 func drawCommand(t *rapid.T) command.Command {

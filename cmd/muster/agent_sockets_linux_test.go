@@ -10,9 +10,9 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/fdstore"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 const clearMessage = "FDSTOREREMOVE=1\nFDNAME=muster-dns"

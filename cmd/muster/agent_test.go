@@ -25,10 +25,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testwait"
 )
 
 // startInProcess runs "muster agent" in this process until the test ends. It returns the HTTP address and a channel

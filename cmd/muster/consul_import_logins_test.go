@@ -9,8 +9,8 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/client"
-	"muster/catalog/pkg/testjwt"
 	"muster/cmd/internal/migration/consuldata"
+	"muster/contrib/testkit/testjwt"
 )
 
 func TestConsulImportKeepsLogins(t *testing.T) {

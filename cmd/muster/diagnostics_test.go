@@ -18,9 +18,9 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
 	"muster/cmd/internal/tools/doctor"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testhost"
 )
 
 // runDoctor returns doctor's findings by check, one per line. On a busy machine a check can run out of time, and doctor

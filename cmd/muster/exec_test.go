@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"muster/catalog/client"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testwait"
 )
 
 // execCluster starts a server and a client that allow remote execution, and a client that does not.

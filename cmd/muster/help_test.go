@@ -11,9 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/pkg/testenv"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestHelpListsEveryCommandInOneGroup(t *testing.T) {

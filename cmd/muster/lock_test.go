@@ -18,11 +18,11 @@ import (
 	"time"
 
 	"muster/catalog/client"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // locker drives `muster lock` against a real agent.

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testwait"
 	"muster/probes/child"
 )
 

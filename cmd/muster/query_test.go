@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestQueryUsage(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 )
 

@@ -22,12 +22,12 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/clock"
 	"muster/consensus/gossip"
 	"muster/consensus/transport"
+	"muster/contrib/testkit/memnet"
 )
 
 const serverAddr = "10.0.0.1:8300"

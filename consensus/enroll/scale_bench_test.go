@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"testing"
 
-	"muster/catalog/pkg/testscale"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
+	"muster/contrib/testkit/testscale"
 )
 
 // withoutSession makes each connection a host's first.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // announced returns what a pool has heard from a member.

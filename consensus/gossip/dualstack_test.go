@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // wildcard makes an agent listen on all addresses and advertise one.

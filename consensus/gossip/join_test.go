@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestSplitAddress(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

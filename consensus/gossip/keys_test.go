@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

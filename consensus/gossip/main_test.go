@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // TestMain checks for leaked goroutines. memberlist's last probe can outlive Shutdown by several intervals.

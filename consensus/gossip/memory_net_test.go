@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
+	"muster/contrib/testkit/memnet"
 )
 
 // memoryNet is a [memnet.Network] with one host per agent. It works in virtual time, and loses only UDP packets.

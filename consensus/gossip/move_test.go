@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 // An agent that restarts with another advertised address is soon known by it, although the old one still reaches it.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"muster/catalog/pkg/testscale"
+	"muster/contrib/testkit/testscale"
 )
 
 // The leader declares a tenth of the hosts failed. The figure is for each of those.

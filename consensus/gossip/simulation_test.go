@@ -17,9 +17,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/liveness"
+	"muster/contrib/testkit/testwait"
 )
 
 const (

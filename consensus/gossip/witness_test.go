@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/owndelay/delaytest"
+	"muster/contrib/testkit/memnet"
 )
 
 // startOlder starts an agent that presents itself like one of level 3.

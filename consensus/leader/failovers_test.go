@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"muster/catalog/pkg/testsize"
+	"muster/contrib/testkit/testsize"
 )
 
 var failoverStories = flag.Int("stories", 0, "how many stories TestGeneratedFailovers plays for each kind of service")

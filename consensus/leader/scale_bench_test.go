@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testscale"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/liveness"
+	"muster/contrib/testkit/testscale"
+	"muster/contrib/testkit/testwait"
 )
 
 // The leader compares all members with the catalog once, and finds no difference.

@@ -14,8 +14,8 @@ import (
 	"muster/catalog/health"
 	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/owndelay/delaytest"
-	"muster/catalog/pkg/testsize"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testsize"
 )
 
 // clockRig is a state with the session clocks running, in virtual time.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testscale"
+	"muster/contrib/testkit/testscale"
 )
 
 // holdersOf returns the sorted holders of some members' leases.

@@ -14,8 +14,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/notify"
-	"muster/catalog/pkg/testsize"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/testsize"
 )
 
 // link is the path to one host of a pool.

@@ -17,12 +17,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

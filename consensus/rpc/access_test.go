@@ -19,11 +19,11 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/rpc/internal/calls"
 	"muster/consensus/transport"
+	"muster/contrib/testkit/testwait"
 )
 
 // matrixTokens are the rules of tokens, by secret.

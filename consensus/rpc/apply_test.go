@@ -12,7 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // A command is wrapped in a Once if it may be sent twice and is not idempotent.

@@ -9,7 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testscale"
+	"muster/contrib/testkit/testscale"
 )
 
 // BenchmarkCall asks a leader for its read index over loopback, as a short call and by HTTP/2. Both ways pass the same

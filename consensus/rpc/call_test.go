@@ -13,7 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // cutFrom cuts an agent off from one server and counts its dials to it. They fail or, with hang, get no answer.

@@ -11,7 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 var client = netip.MustParseAddr("192.0.2.7")

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/view"
+	"muster/contrib/testkit/testwait"
 )
 
 // A proxied request of any method waits until a server is known and reachable.

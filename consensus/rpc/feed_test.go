@@ -16,9 +16,9 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/view"
 	"muster/consensus/liveness"
+	"muster/contrib/testkit/testwait"
 )
 
 // open opens a feed and reads its first bytes.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"sync"
 
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/sockets"
+	"muster/contrib/testkit/memnet"
 )
 
 // inMemory returns a network for tests in virtual time. All its users are on one host, so nothing takes time.

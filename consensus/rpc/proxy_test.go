@@ -16,7 +16,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // serveHTTP serves a handler over HTTP/1.1, as an agent's HTTP API does, and returns its URL.

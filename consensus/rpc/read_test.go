@@ -13,8 +13,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestReadModes(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func encoded(t *testing.T, c command.Command) string {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestLimitSilence(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

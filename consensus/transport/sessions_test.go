@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/memnet"
 )
 
 // sessionTest is a client and its servers in virtual time. Each side has its own file of the CA.

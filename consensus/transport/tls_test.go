@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"muster/catalog/pkg/owndelay/delaytest"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testwait"
 )
 
 // certDir creates certificates in a directory, as NAME.pem and NAME-key.pem.

@@ -7,7 +7,7 @@ cd "$repo"
 # sized_packages prints the packages whose tests import testsize. No other has a full size.
 sized_packages() {
   go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... |
-    sed -n 's|^muster/\([^ ]*\)\.test .* muster/catalog/pkg/testsize .*|./\1|p'
+    sed -n 's|^muster/\([^ ]*\)\.test .* muster/contrib/testkit/testsize .*|./\1|p'
 }
 
 # sized_tests PACKAGE: prints the tests whose own code asks for the size. If any other code does, such as a helper, it

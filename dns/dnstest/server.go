@@ -10,7 +10,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/pkg/owndelay/delaytest"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/resolve"
 	"muster/dns/server"
 )

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 // A wrong "no" would lose the speed of batches, and no other test would notice.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

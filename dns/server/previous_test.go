@@ -15,8 +15,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"

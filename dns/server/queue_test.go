@@ -18,7 +18,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/pkg/owndelay/delaytest"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

@@ -16,7 +16,7 @@ import (
 	"github.com/quic-go/quic-go"
 	xquic "golang.org/x/net/quic"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

@@ -13,9 +13,9 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

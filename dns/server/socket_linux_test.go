@@ -11,7 +11,7 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 	"muster/dns/dnstest"
 	"muster/dns/server"
 )

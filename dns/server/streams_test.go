@@ -12,7 +12,7 @@ import (
 	mdns "github.com/miekg/dns"
 	"github.com/quic-go/quic-go"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"

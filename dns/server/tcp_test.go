@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"

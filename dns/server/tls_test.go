@@ -19,7 +19,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"

@@ -12,9 +12,9 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/pkg/owndelay/delaytest"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"

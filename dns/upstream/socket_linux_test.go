@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // socketPair returns a socket that is connected to a listener.

@@ -15,9 +15,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMain(m *testing.M) {

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 	"muster/probes/child/internal/launcher"
 )
 

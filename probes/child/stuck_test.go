@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // The stage accidents has a process that really outlives SIGKILL.

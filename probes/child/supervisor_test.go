@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 func forever() time.Time { return time.Now().Add(time.Hour) }

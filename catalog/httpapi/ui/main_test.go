@@ -3,7 +3,7 @@ package ui
 import (
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 func request(h http.Handler, path string) *httptest.ResponseRecorder {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 	"pgregory.net/rapid"
 )
 

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"muster/catalog/pkg/decode"
-	_ "muster/catalog/pkg/testseed"
+	_ "muster/contrib/testkit/testseed"
 )
 
 // FuzzDecode checks that no input panics, and that every problem has a position within the input.

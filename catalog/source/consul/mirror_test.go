@@ -20,7 +20,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/client"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // rig is a muster cluster that syncs with a fake Consul.

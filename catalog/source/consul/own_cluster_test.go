@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 var ownAgent = identity{leader: ourServers()[0], isMuster: true}

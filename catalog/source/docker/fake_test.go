@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog/pkg/notify"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

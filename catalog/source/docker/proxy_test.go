@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 // startProxy starts a proxy for an engine and returns its socket.

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // follower runs a watcher and records its reports.

@@ -22,12 +22,12 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
-	"muster/catalog/pkg/memnet"
-	"muster/catalog/pkg/testsize"
 	"muster/catalog/source"
 	"muster/catalog/source/kubernetes/kubeapi"
 	"muster/catalog/source/kubernetes/kubetest"
 	"muster/catalog/state"
+	"muster/contrib/testkit/memnet"
+	"muster/contrib/testkit/testsize"
 )
 
 // world is a catalog, with API servers and agents in virtual time.

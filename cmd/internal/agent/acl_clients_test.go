@@ -16,8 +16,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testwait"
 )
 
 const denyWithRoot = `, "default_policy": "deny", "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`

@@ -9,8 +9,8 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/api"
-	"muster/catalog/pkg/testjwt"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testjwt"
+	"muster/contrib/testkit/testwait"
 )
 
 // secondaryFiles are those of Consul's manual, with a management token that Consul ignores there.

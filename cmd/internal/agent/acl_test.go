@@ -16,9 +16,9 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testwait"
 )
 
 const (

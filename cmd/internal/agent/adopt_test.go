@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testwait"
 )
 
 // consulDir returns a copy of the data directory that a real Consul wrote, with more files by name.

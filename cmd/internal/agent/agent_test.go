@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testwait"
 )
 
 const webAndDB = `{"services": [

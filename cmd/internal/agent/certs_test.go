@@ -15,12 +15,12 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/health"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/certs"
 	"muster/consensus/leader"
 	"muster/consensus/transport"
+	"muster/contrib/testkit/testwait"
 )
 
 // testCA issues certificates into its own directory.

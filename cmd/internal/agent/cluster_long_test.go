@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"muster/catalog/health"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testrace"
+	"muster/contrib/testkit/testwait"
 )
 
 // Autopilot removes a dead server once another one has replaced it.
@@ -61,7 +62,7 @@ func TestLongDeadServerIsReplaced(t *testing.T) {
 // Servers restart at each other's addresses, as can happen under a container scheduler. They find each other, and raft
 // lists their new addresses.
 func TestLongServersExchangeAddresses(t *testing.T) {
-	skipUnderRace(t)
+	testrace.SkipMovingServers(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
@@ -114,7 +115,7 @@ func TestLongServersExchangeAddresses(t *testing.T) {
 // The servers of a cluster restart one by one, each at an IPv6 address.
 func TestLongServersMoveToIPv6(t *testing.T) {
 	testhost.NeedAddrs(t, "::1")
-	skipUnderRace(t)
+	testrace.SkipMovingServers(t)
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	c.writeKeys("before", 5)
@@ -138,15 +139,6 @@ func TestLongServersMoveToIPv6(t *testing.T) {
 	}
 	c.requireKeys("before", 5)
 	c.awaitEqualCatalogs()
-}
-
-// skipUnderRace skips tests that change the address of a running raft member. raft 1.7.3 then reads the follower's ID
-// without its lock (updateLastAppended). That is harmless, because the ID does not change.
-func skipUnderRace(t *testing.T) {
-	t.Helper()
-	if raceEnabled() {
-		t.Skip("raft 1.7.3 has a harmless data race here")
-	}
 }
 
 // The certificate of a client expires while its feed is open.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/testsize"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testsize"
+	"muster/contrib/testkit/testwait"
 )
 
 // Everything that a server and a client write is private, even in a world-readable or world-writable data directory.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // A query that arrives while an agent starts waits for the catalog.

@@ -17,9 +17,9 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/testwait"
 )
 
 // All agents fail over to the next datacenter while the first one is unreachable or in maintenance.

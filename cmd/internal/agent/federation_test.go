@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testwait"
 )
 
 // twoDatacenters starts dc1 with three servers and a client, and dc2 with one of each. The service web is in both, at

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // reloads checks the status of a reload over HTTP, and a part of its reply.

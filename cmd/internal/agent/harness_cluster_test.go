@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/testrace"
+	"muster/contrib/testkit/testwait"
 )
 
 // testCluster runs the agents of one datacenter in this process.
@@ -165,7 +166,7 @@ func (c *testCluster) kill(a *testAgent) {
 func (c *testCluster) restart(a *testAgent) *testAgent {
 	c.t.Helper()
 	delete(c.by, a.name)
-	if raceEnabled() && !a.client {
+	if testrace.Enabled() && !a.client {
 		return c.restartInPlace(a)
 	}
 	return c.start(a.setup)

@@ -25,15 +25,15 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testdisk"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testsize"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/testdisk"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testsize"
+	"muster/contrib/testkit/testwait"
 )
 
 // TestMain checks for leaked goroutines. It retries, because memberlist's last probe can outlive its pool by several
@@ -82,11 +82,6 @@ func prepareResolver() {
 		return nil, net.ErrClosed
 	}}
 	_, _ = r.LookupHost(context.Background(), "name.invalid.")
-}
-
-func raceEnabled() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // scenario marks a test that needs real sockets or processes, and so waits for real timers.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
+	"muster/contrib/testkit/memnet"
 )
 
 // virtualT is a test in virtual time. Each agent that it starts runs on a host of its network in memory.

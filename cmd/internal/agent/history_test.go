@@ -10,8 +10,8 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testwait"
 )
 
 // history returns the events of a request, one per line, with their authors.

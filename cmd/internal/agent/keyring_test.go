@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
+	"muster/contrib/testkit/testwait"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/testwait"
 )
 
 const currentSettings = "/v1/health/ready?current-settings"

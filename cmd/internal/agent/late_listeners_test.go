@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/catalog/pkg/sockets"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 	"muster/dns/server"
 )
 

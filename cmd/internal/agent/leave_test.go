@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testwait"
 )
 
 // Servers can leave one by one, but not if the rest would lose the quorum.

@@ -10,8 +10,8 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/watch"
+	"muster/contrib/testkit/testwait"
 )
 
 const (

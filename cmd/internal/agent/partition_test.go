@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
 	"muster/consensus/leader"
+	"muster/contrib/testkit/testwait"
 )
 
 // The leader and a client are cut off from all others.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"muster/catalog/command"
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus"
+	"muster/contrib/testkit/testwait"
 )
 
 // compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.

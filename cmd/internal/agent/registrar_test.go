@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testhost"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/testhost"
 )
 
 // DNS follows a probe whose target fails and recovers.

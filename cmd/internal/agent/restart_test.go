@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestRestart(t *testing.T) {

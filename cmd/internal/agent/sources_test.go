@@ -19,10 +19,10 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/health"
-	"muster/catalog/pkg/testhost"
-	"muster/catalog/pkg/testwait"
 	"muster/catalog/source/kubernetes/kubeapi"
 	"muster/catalog/source/kubernetes/kubetest"
+	"muster/contrib/testkit/testhost"
+	"muster/contrib/testkit/testwait"
 )
 
 // estate is a server that syncs with Consul, and a client that has all other sources. Its one instance is of the service

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testwait"
 )
 
 // A script runs once per change, even across reloads and restarts, and its output is logged.

@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestMain(m *testing.M) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"muster/catalog"
-	"muster/catalog/pkg/testsize"
 	"muster/cmd/internal/hostaddr/hosttest"
+	"muster/contrib/testkit/testsize"
 )
 
 // operator edits an agent's files, makes mistakes, and knows what was meant.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestMessages(t *testing.T) {

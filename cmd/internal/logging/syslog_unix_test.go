@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestSyslogGetsFacilityAndPriority(t *testing.T) {

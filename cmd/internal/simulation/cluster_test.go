@@ -16,12 +16,12 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/pkg/memnet"
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
 	"muster/cmd/internal/simulation/workload"
 	"muster/cmd/internal/simulation/zone"
 	"muster/consensus/certs"
+	"muster/contrib/testkit/memnet"
 )
 
 // cluster is the state of one run. Only the goroutine that runs the steps uses it.

@@ -16,11 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/pkg/owndelay/delaytest"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/simulation/model"
+	"muster/contrib/testkit/memnet"
 )
 
 // host is a machine with an agent, the backends of its services, and the programs that use the agent over loopback.

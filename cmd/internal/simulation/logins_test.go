@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"time"
 
-	"muster/catalog/pkg/testjwt"
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
+	"muster/contrib/testkit/testjwt"
 )
 
 const (

@@ -15,13 +15,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/testdisk"
-	"muster/catalog/pkg/testenv"
-	"muster/catalog/pkg/testsize"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/simulation/plan"
 	"muster/cmd/internal/simulation/reach"
 	"muster/cmd/internal/simulation/workload"
+	"muster/contrib/testkit/testdisk"
+	"muster/contrib/testkit/testenv"
+	"muster/contrib/testkit/testrace"
+	"muster/contrib/testkit/testsize"
 )
 
 var (
@@ -60,7 +61,7 @@ func parallelIfFull(t *testing.T) {
 
 // TestScenarios runs the plans in testdata. Every step must fit.
 func TestScenarios(t *testing.T) {
-	if raceEnabled() {
+	if testrace.Enabled() {
 		t.Skip("takes minutes with -race; TestSeeds runs the cluster under the detector")
 	}
 	parallelIfFull(t)
@@ -242,9 +243,4 @@ func keep(t *testing.T, p plan.Plan, r result) string {
 		t.Error(err)
 	}
 	return name + ".log"
-}
-
-func raceEnabled() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

@@ -9,8 +9,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/pkg/testjwt"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testjwt"
 )
 
 func TestLoginCommands(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestWhoIsTheAgent(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testenv"
 	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console/consoletest"
+	"muster/contrib/testkit/testenv"
 )
 
 var program = consoletest.Program(Command)

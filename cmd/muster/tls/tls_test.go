@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog/pkg/testwait"
 	"muster/cmd/muster/console/consoletest"
 	"muster/consensus/certs"
 	"muster/consensus/transport"
+	"muster/contrib/testkit/testwait"
 )
 
 var program = consoletest.Program(Command)

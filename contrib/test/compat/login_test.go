@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"muster/catalog/pkg/testjwt"
+	"muster/contrib/testkit/testjwt"
 )
 
 // TestLogins uses auth methods, binding rules, login and logout. The client's own test of them needs the type kubernetes.

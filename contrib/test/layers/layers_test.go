@@ -21,7 +21,7 @@ import (
 var layers = [][]string{
 	// Code that knows nothing about the catalog.
 	{"catalog/pkg"},
-	{"metrics", "probes/child", "cmd/internal/image", "cmd/internal/terminal", "contrib/docs"},
+	{"metrics", "probes/child", "cmd/internal/image", "cmd/internal/terminal", "contrib/docs", "contrib/testkit"},
 	// The data model: rows, then commands and API types, then the state machine and the API client.
 	{"catalog"},
 	{"catalog/command", "catalog/api"},

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestChartShowsTheMeasurements(t *testing.T) {

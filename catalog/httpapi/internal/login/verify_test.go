@@ -18,7 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"muster/catalog/acl"
-	"muster/catalog/pkg/testjwt"
+	"muster/contrib/testkit/testjwt"
 )
 
 func must[T any](v T, err error) T {

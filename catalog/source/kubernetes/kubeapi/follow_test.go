@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
 	"muster/catalog/source/kubernetes/kubeapi"
 	"muster/catalog/source/kubernetes/kubetest"
+	"muster/contrib/testkit/memnet"
 )
 
 // transcript is a listener that writes down its calls, without repeats.

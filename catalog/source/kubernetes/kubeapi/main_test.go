@@ -3,7 +3,7 @@ package kubeapi
 import (
 	"testing"
 
-	"muster/catalog/pkg/testenv"
+	"muster/contrib/testkit/testenv"
 )
 
 func TestMain(m *testing.M) {

@@ -15,9 +15,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
+	"muster/contrib/testkit/memnet"
 )
 
 // buggyTransport injects a bug between the clients and a correct agent.

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog/client"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestAMissingLeaderIsReportedFirstAndOnce(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestEvaluateReload(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 // fakeRunner returns a Runner that has a fixed result and records its commands.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/catalog/pkg/testhost"
+	"muster/contrib/testkit/testhost"
 )
 
 func TestListenersWithoutProc(t *testing.T) {

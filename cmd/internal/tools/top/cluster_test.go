@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/testsize"
+	"muster/contrib/testkit/testsize"
 )
 
 // randomCatalog is a catalog that changes at random. It offers both full reads and a stream of changes.

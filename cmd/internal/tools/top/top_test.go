@@ -13,7 +13,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

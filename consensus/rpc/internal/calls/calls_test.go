@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/catalog/pkg/memnet"
+	"muster/contrib/testkit/memnet"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/catalog/pkg/testwait"
+	"muster/contrib/testkit/testwait"
 )
 
 // The ports of FreshPort are divided into blocks. A process owns a block while it listens on the block's first port. So

@@ -11,7 +11,7 @@ import (
 
 	_ "pgregory.net/rapid" // defines the flags
 
-	"muster/catalog/pkg/testsize"
+	"muster/contrib/testkit/testsize"
 )
 
 func init() {
