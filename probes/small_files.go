@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"muster/catalog/pkg/bom"
 )
 
 // maxPassword is the most bytes in a password file.
@@ -21,8 +23,7 @@ func ReadPassword(name string) (string, error) {
 		return "", fmt.Errorf("%s has more than %d bytes, and must hold only the password", name, maxPassword)
 	}
 
-	password := strings.TrimPrefix(text, "\uFEFF")
-	password = strings.TrimRight(password, "\r\n")
+	password := strings.TrimRight(bom.Trim(text), "\r\n")
 
 	switch {
 	case password == "":

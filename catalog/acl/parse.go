@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/scanner"
 	"github.com/hashicorp/hcl/hcl/token"
 
+	"muster/catalog/pkg/bom"
 	"muster/catalog/pkg/decode"
 )
 
@@ -51,7 +52,7 @@ func ParseRules(text string) ([]Rule, error) {
 		return nil, errorf(TooLarge, "Failed to parse ACL rules: the text has %d bytes, the limit is %d", len(text), MaxRulesSize)
 	}
 	var p parser
-	text = strings.TrimPrefix(text, "\ufeff") // some editors leave a byte order mark
+	text = bom.Trim(text)
 	for _, part := range splitBlocks([]byte(text)) {
 		p.parse(part)
 		if len(p.rules) > MaxRules {

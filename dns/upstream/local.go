@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"muster/catalog/pkg/bom"
 )
 
 // specialTTL is the TTL of answers for special names, in seconds. They never change.
@@ -80,7 +82,7 @@ func readText(path string) (string, error) {
 		return "", errors.New("is not a regular file")
 	}
 	text, err := os.ReadFile(path)
-	return strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r", "\n"), err
+	return strings.ReplaceAll(bom.Trim(string(text)), "\r", "\n"), err
 }
 
 // wordsByLine yields the words of each line that has any. Each character of comment starts a comment, also within a word.

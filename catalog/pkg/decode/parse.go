@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/tailscale/hujson"
+
+	"muster/catalog/pkg/bom"
 )
 
 // syntaxError is a problem at a byte offset.
@@ -94,7 +96,7 @@ func looksLikeHCL(data []byte) bool {
 // AsUTF8 removes the byte order mark that some editors leave, and refuses UTF-16. Its error continues a sentence that
 // begins with the name of the text.
 func AsUTF8(data []byte) ([]byte, error) {
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data = bom.Trim(data)
 	if isUTF16(data) {
 		return nil, errors.New("is UTF-16 text; save it as UTF-8")
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+
+	"muster/catalog/pkg/bom"
 )
 
 // errEmptied is the error of a file that had content, and has none now. A full disk or a power cut leaves such a file.
@@ -12,7 +14,7 @@ var errEmptied = errors.New("is empty, but had content: restore it. If that is m
 
 // isBlank allows a byte order mark, which editors on Windows leave in an empty file.
 func isBlank(text []byte) bool {
-	return len(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))) == 0
+	return len(bytes.TrimSpace(bom.Trim(text))) == 0
 }
 
 func (f configFile) isEmpty() bool { return (f.err == nil || f.err == errEmptied) && isBlank(f.text) }
