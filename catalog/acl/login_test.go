@@ -5,14 +5,13 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // logIn returns the tables after a login of a workload with a method.
 func logIn(t Tables, m *AuthMethod, workload string) (Tables, *Token, error) {
 	login := Login{Method: m, Workload: workload, Rules: []*BindingRule{{BindType: BindService, BindName: "web"}}}
-	token, err := t.LoginToken(login, Fresh{ID: uuid.NewString(), Secret: uuid.NewString(), Now: time.Now()})
+	token, err := t.LoginToken(login, Fresh{ID: uuid.New().String(), Secret: uuid.New().String(), Now: time.Now()})
 	if err == nil {
 		t, err = t.Apply(1, Change{SetToken: token})
 	}

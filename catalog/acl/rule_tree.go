@@ -4,13 +4,13 @@ import (
 	"iter"
 	"strings"
 
-	iradix "github.com/hashicorp/go-immutable-radix"
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // ruleTree holds the rules of one resource by name. The zero value has none.
 type ruleTree struct {
-	root *iradix.Node // its values are *namedRules
-	fold bool         // names ignore ASCII case, and are stored in lower case
+	root *iradix.Node[*namedRules]
+	fold bool // names ignore ASCII case, and are stored in lower case
 }
 
 // namedRules are the rules with the same name. One of them may be nil.
@@ -25,17 +25,17 @@ func newRuleTree(rules []*Rule, fold bool) ruleTree {
 	if len(rules) == 0 {
 		return t
 	}
-	txn := iradix.New().Txn()
+	txn := iradix.New[*namedRules]().Txn()
 	for _, r := range rules {
 		key := t.appendKey(nil, r.Name)
-		value, known := txn.Get(key)
+		named, known := txn.Get(key)
 		if !known {
-			value = new(namedRules)
-			txn.Insert(key, value)
+			named = new(namedRules)
+			txn.Insert(key, named)
 		}
-		place := &value.(*namedRules).exact
+		place := &named.exact
 		if r.Prefix {
-			place = &value.(*namedRules).prefix
+			place = &named.prefix
 		}
 		if *place == nil || r.Level.overrides((*place).Level) {
 			*place = r
@@ -58,8 +58,7 @@ func (t ruleTree) match(name string) (exact, prefix *Rule) {
 		return nil, nil
 	}
 	var space keySpace
-	t.root.WalkPath(t.appendKey(space[:0], name), func(key []byte, value any) (stop bool) {
-		rules := value.(*namedRules)
+	t.root.WalkPath(t.appendKey(space[:0], name), func(key []byte, rules *namedRules) (stop bool) {
 		if rules.prefix != nil {
 			prefix = rules.prefix
 		}
@@ -78,8 +77,7 @@ func (t ruleTree) below(prefix string) iter.Seq[*Rule] {
 			return
 		}
 		var space keySpace
-		t.root.WalkPrefix(t.appendKey(space[:0], prefix), func(_ []byte, value any) (stop bool) {
-			rules := value.(*namedRules)
+		t.root.WalkPrefix(t.appendKey(space[:0], prefix), func(_ []byte, rules *namedRules) (stop bool) {
 			return rules.exact != nil && !yield(rules.exact) || rules.prefix != nil && !yield(rules.prefix)
 		})
 	}

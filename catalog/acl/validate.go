@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog/pkg/decode"
 )
@@ -92,7 +91,10 @@ const (
 	maxGrants       = 1024 // in each list
 )
 
-func isUUID(text string) bool { return len(text) == 36 && uuid.Validate(text) == nil }
+func isUUID(text string) bool {
+	_, err := uuid.Parse(text)
+	return err == nil && len(text) == 36
+}
 
 // checkID validates the ID of a new object.
 func checkID(what, id string) error {

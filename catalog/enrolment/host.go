@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -71,8 +72,11 @@ type Admission struct {
 	Token  acl.Token
 }
 
+// RandomID returns a random UUID.
+func RandomID() string { return uuid.New().String() }
+
 // NewAdmission returns the admission of a host that may register the given services, or any if there are none. The
-// names must be valid. newID returns random UUIDs.
+// names must be valid. newID is [RandomID], except in tests that need fixed IDs.
 func NewAdmission(h Host, services []string, newID func() string) *Admission {
 	h.Token, h.Policy = newID(), newID()
 	var rules strings.Builder

@@ -14,8 +14,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -318,7 +317,7 @@ func TestWaitEndsWithPermission(t *testing.T) {
 			{"/v1/health/service/web", strip, 200, "[]"},
 			{"/v1/kv/app/a", nil, 403, "ACL not found"},
 		} {
-			victim := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
+			victim := acl.Token{AccessorID: uuid.New().String(), SecretID: uuid.New().String()}
 			if tt.change == nil {
 				soon := time.Now().Add(300 * time.Millisecond)
 				victim.ExpirationTime = &soon

@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -20,7 +19,7 @@ func TestEventsAreKeptInOrder(t *testing.T) {
 	s := New()
 	for i := range catalog.MaxEvents + 3 {
 		res, err := s.Apply(uint64(10+i), &command.FireEvent{Name: fmt.Sprint("e", i%2), Seed: uint64(i) << 50})
-		if err != nil || !res.OK || uuid.Validate(res.EventID()) != nil {
+		if _, invalid := uuid.Parse(res.EventID()); err != nil || !res.OK || invalid != nil {
 			t.Fatalf("event %d: %+v, %v", i, res, err)
 		}
 	}
@@ -54,8 +53,8 @@ func TestEventIDEncodesTheIndex(t *testing.T) {
 		for _, index := range []uint64{1, 77, 1 << 40} {
 			id := eventID(seed, index)
 			u, err := uuid.Parse(id)
-			if err != nil || u.Version() != 4 || u.Variant() != uuid.RFC4122 {
-				t.Fatalf("%s: %v, version %d, variant %v", id, err, u.Version(), u.Variant())
+			if err != nil || u[6]>>4 != 4 || u[8]>>6 != 0b10 {
+				t.Fatalf("%s is not a UUID of version 4 in the variant of RFC 9562: %v", id, err)
 			}
 			hex := strings.ReplaceAll(id, "-", "")
 			low, _ := strconv.ParseUint(hex[:16], 16, 64)

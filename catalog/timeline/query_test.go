@@ -4,8 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -18,7 +17,7 @@ func TestWhoSeesWhichTokenItWas(t *testing.T) {
 		s, now := newServer(t, ""), time.Now()
 		invitation := &enrolment.Invitation{ID: "i", Role: enrolment.Client, Created: now, Expires: now.Add(time.Hour)}
 		host := enrolment.Host{Key: "k", Node: "n1", Role: enrolment.Client, Invitation: "i", Enrolled: now}
-		admission := enrolment.NewAdmission(host, nil, uuid.NewString)
+		admission := enrolment.NewAdmission(host, nil, enrolment.RandomID)
 		s.commit(nil, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
 			&command.ChangeEnrolment{Invite: invitation}, &command.ChangeEnrolment{Admit: admission})
 

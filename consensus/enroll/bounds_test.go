@@ -7,12 +7,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
-
-	"github.com/google/uuid"
 )
 
 // One server stays while hundreds come and go. It is revoked last, although it enrolled first.
@@ -25,7 +24,7 @@ func TestLinksLearnTheLatestRevocation(t *testing.T) {
 				Key: hexSum([]byte(node)), Node: node, Role: enrolment.Server,
 				Invitation: enrolment.InvitationID(ticket.Secret), Enrolled: time.Now(),
 			}
-			c.apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(h, nil, uuid.NewString)})
+			c.apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(h, nil, enrolment.RandomID)})
 			return h.Key
 		}
 

@@ -3,8 +3,7 @@ package enroll
 import (
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -15,7 +14,7 @@ import (
 // admit enrolls a client without its handshake.
 func (c *cluster) admit(node string, t Ticket) {
 	h := enrolment.Host{Key: "key-" + node, Node: node, Role: enrolment.Client, Invitation: enrolment.InvitationID(t.Secret), Enrolled: time.Now().UTC()}
-	_, err := c.state.Apply(c.state.Applied()+1, &command.ChangeEnrolment{Admit: enrolment.NewAdmission(h, nil, uuid.NewString)})
+	_, err := c.state.Apply(c.state.Applied()+1, &command.ChangeEnrolment{Admit: enrolment.NewAdmission(h, nil, enrolment.RandomID)})
 	c.check(err)
 }
 

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"os"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
@@ -64,19 +63,19 @@ func (i Issuer) FoundOn(trust *enrolment.Trust, primary, node string, key crypto
 		return Founding{}, err
 	}
 	now := time.Now().UTC().Truncate(time.Second)
-	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Enrolled: now}, nil, uuid.NewString)
+	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Enrolled: now}, nil, enrolment.RandomID)
 	servers, clients := firstInvitations(now)
 
-	f := Founding{Token: first.Token.SecretID, ManagementToken: uuid.NewString()}
+	f := Founding{Token: first.Token.SecretID, ManagementToken: uuid.New().String()}
 	var errs [4]error
 	f.Certificates, errs[0] = i.Issue(trust, enrolment.Server, key.Public())
 	f.Servers, errs[1] = Invite(servers, trust, i.ServerName(), []string{addr})
 	f.Clients, errs[2] = Invite(clients, trust, i.ServerName(), []string{addr})
 	policy := func(name, about, rules string) command.Command {
-		return &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: uuid.NewString(), Name: name, Description: about, Rules: rules}}}
+		return &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: uuid.New().String(), Name: name, Description: about, Rules: rules}}}
 	}
 	rows := []command.Command{
-		&command.ChangeACL{Change: acl.InitialToken(f.ManagementToken, acl.Fresh{ID: uuid.NewString(), Now: now})},
+		&command.ChangeACL{Change: acl.InitialToken(f.ManagementToken, acl.Fresh{ID: uuid.New().String(), Now: now})},
 		&command.ChangeEnrolment{SetTrust: trust},
 		&command.ChangeEnrolment{Admit: first},
 		&command.ChangeEnrolment{Invite: servers},

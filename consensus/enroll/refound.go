@@ -8,8 +8,7 @@ import (
 	"io"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -118,14 +117,14 @@ func (r *Recovery) Found(i Issuer, node string, key crypto.Signer, addr, managem
 	if err := errors.Join(errs[:]...); err != nil {
 		return f, err
 	}
-	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Invitation: self.ID, Enrolled: now}, nil, uuid.NewString)
+	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Invitation: self.ID, Enrolled: now}, nil, enrolment.RandomID)
 	changes := []command.Command{
 		&command.ChangeEnrolment{Invite: self}, &command.ChangeEnrolment{Admit: first}, &command.ChangeEnrolment{Invite: servers}, &command.ChangeEnrolment{Invite: clients},
 	}
 	if f.Token, f.ManagementToken = first.Token.SecretID, managementToken; !r.manages(managementToken) {
-		f.ManagementToken = uuid.NewString()
+		f.ManagementToken = uuid.New().String()
 		changes = append(changes, &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{
-			AccessorID: uuid.NewString(), SecretID: f.ManagementToken, Description: "Management token from muster init -snapshot", CreateTime: now,
+			AccessorID: uuid.New().String(), SecretID: f.ManagementToken, Description: "Management token from muster init -snapshot", CreateTime: now,
 			Grants: acl.Grants{Policies: []acl.Link{{ID: acl.GlobalManagementID}}},
 		}}})
 	}

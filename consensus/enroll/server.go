@@ -13,8 +13,8 @@ import (
 	"net"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/time/rate"
 
 	"muster/catalog"
@@ -256,7 +256,7 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 		if err != nil {
 			return Grant{}, err
 		}
-		admission := enrolment.NewAdmission(host, services, uuid.NewString)
+		admission := enrolment.NewAdmission(host, services, enrolment.RandomID)
 		if _, err := s.Raft.Apply(ctx, &command.ChangeEnrolment{Admit: admission}); err != nil {
 			return Grant{}, err
 		}

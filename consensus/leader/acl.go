@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
@@ -88,7 +87,7 @@ func dueTokens(tokens acl.Tables, clock clockReading) (deletions []command.Comma
 
 // makeInitial creates the initial management token.
 func (c *tokenClock) makeInitial(ctx context.Context, secret string, now time.Time) error {
-	token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now.UTC()})
+	token := acl.InitialToken(secret, acl.Fresh{ID: uuid.New().String(), Now: now.UTC()})
 	if _, err := applyOne(ctx, c.applier, &command.ChangeACL{Change: token}); err != nil {
 		return fmt.Errorf("make the initial management token: %w", err)
 	}

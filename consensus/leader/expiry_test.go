@@ -6,8 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -25,7 +24,7 @@ func TestNothingExpiresWithoutAgreementOnTheTime(t *testing.T) {
 			}
 		}
 		end := time.Now().Add(time.Hour)
-		token := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), CreateTime: time.Now(), ExpirationTime: &end}
+		token := acl.Token{AccessorID: uuid.New().String(), SecretID: uuid.New().String(), CreateTime: time.Now(), ExpirationTime: &end}
 		record := dynamic.Record{
 			ID:  dynamic.ID{Owner: dynamic.MakeName([]string{"host"}, false), Type: 1, Data: []byte{10, 0, 0, 1}},
 			Key: "dhcp", Written: time.Now(), Lifetime: time.Hour,

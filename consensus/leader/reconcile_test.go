@@ -9,8 +9,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -285,7 +284,7 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 		m := member(t, tc.enrolled, now)
 		apply(&command.SetLevel{Level: catalog.LevelEnrolment, Lineage: catalog.Lineage{1}})
 		apply(&command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1}})
-		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: m.Name, Node: m.Name, Role: enrolment.Client, Enrolled: m.Since}, nil, uuid.NewString)})
+		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: m.Name, Node: m.Name, Role: enrolment.Client, Enrolled: m.Since}, nil, enrolment.RandomID)})
 	}
 	s := &clusterState{
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),

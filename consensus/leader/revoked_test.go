@@ -7,8 +7,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -28,7 +27,7 @@ func (m hiddenStatus) HasFailed(string) bool { return m.failed }
 func TestFailedRevokedHostsAreExpelled(t *testing.T) {
 	admit := func(key, invitation string) command.Command {
 		host := enrolment.Host{Key: key, Node: "c4", Role: enrolment.Client, Invitation: invitation, Enrolled: time.Now()}
-		return &command.ChangeEnrolment{Admit: enrolment.NewAdmission(host, nil, uuid.NewString)}
+		return &command.ChangeEnrolment{Admit: enrolment.NewAdmission(host, nil, enrolment.RandomID)}
 	}
 	invitation := &enrolment.Invitation{ID: "again", Role: enrolment.Client, Node: "c4", Created: time.Now(), Expires: time.Now().Add(time.Hour)}
 	revoked := []command.Command{&command.ChangeEnrolment{RevokeHost: "c4"}}

@@ -10,8 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -47,7 +46,7 @@ func newCrowd(t testing.TB, hosts int) *crowd {
 	self.Level = catalog.Level
 	for i := range hosts {
 		m := member(t, "c2 new synced", time.Now())
-		m.Name, m.ID, m.Level = fmt.Sprintf("host%05d", i), uuid.NewString(), catalog.Level
+		m.Name, m.ID, m.Level = fmt.Sprintf("host%05d", i), uuid.New().String(), catalog.Level
 		m.Addr = netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})
 		c.clients = append(c.clients, m)
 		c.holders = append(c.holders, liveness.HolderOf(m.Name, m.Addr.String()))

@@ -1,13 +1,13 @@
 package consul
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -19,11 +19,11 @@ type table struct {
 	t     *testing.T
 	state *state.State
 	index uint64
-	ids   uuid.UUID // namespace of node IDs
+	ids   map[string]string // node IDs by name
 }
 
 func newTable(t *testing.T) *table {
-	b := &table{t: t, state: state.New(), ids: uuid.New()}
+	b := &table{t: t, state: state.New(), ids: map[string]string{}}
 	b.apply(&command.SetLineage{Lineage: catalog.NewLineage()})
 	b.apply(&command.SetLevel{Level: catalog.Level, Lineage: b.state.Snapshot().Lineage()})
 	return b
@@ -43,7 +43,8 @@ func (b *table) apply(c command.Command) command.Result {
 // expired TTL check.
 func (b *table) set(line string) {
 	words := strings.Fields(line)
-	id := uuid.NewSHA1(b.ids, []byte(words[0])).String()
+	id := cmp.Or(b.ids[words[0]], uuid.New().String())
+	b.ids[words[0]] = id
 	node := catalog.Node{ID: id, Name: words[0], Address: words[1]}
 	if old := b.state.Snapshot().Node(node.Name); old != nil && old.Copied() {
 		b.apply(&command.Register{Node: old.Aside()}) // as the leader does

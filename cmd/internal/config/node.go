@@ -5,8 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/consensus/gossip"

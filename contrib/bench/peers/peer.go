@@ -15,8 +15,7 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -53,7 +52,7 @@ type peer struct {
 // newPeer returns a peer with its registrations. It has not connected yet.
 func (c *crowd) newPeer(n int) (p *peer, err error) {
 	p = &peer{crowd: c, ip: c.address(n)}
-	p.node = catalog.Node{ID: uuid.NewString(), Name: fmt.Sprint("peer", n), Address: p.ip.String(), Datacenter: datacenter}
+	p.node = catalog.Node{ID: uuid.New().String(), Name: fmt.Sprint("peer", n), Address: p.ip.String(), Datacenter: datacenter}
 	if p.store, err = local.New(local.Config{Node: func() catalog.Node { return p.node }}); err != nil {
 		return nil, err
 	}

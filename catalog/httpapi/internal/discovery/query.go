@@ -8,8 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -73,7 +72,7 @@ func (h *handlers) missingQueryError(r *endpoint.Request, id string) error {
 // createPreparedQuery creates a query with a random ID, or with the one in ?id. Only operators may choose it, because
 // the ID of a query without a name works like a secret.
 func (h *handlers) createPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
-	id := state.QueryID(uuid.NewString(), r.Caller().AccessorID)
+	id := state.QueryID(uuid.New().String(), r.Caller().AccessorID)
 	if r.Has("id") {
 		if err := r.Authorize(acl.Operator, acl.Write, ""); err != nil {
 			return endpoint.Response{}, err

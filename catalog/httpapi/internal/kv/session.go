@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -199,7 +198,7 @@ const (
 
 // session validates the body and returns a session with a new ID. node is this agent's.
 func (b *sessionBody) session(node string, snap *state.Snapshot) (*catalog.Session, error) {
-	s := &catalog.Session{ID: uuid.NewString(), Name: b.Name, Node: b.Node, Behavior: catalog.Behavior(b.Behavior), LockDelay: defaultLockDelay}
+	s := &catalog.Session{ID: uuid.New().String(), Name: b.Name, Node: b.Node, Behavior: catalog.Behavior(b.Behavior), LockDelay: defaultLockDelay}
 	if s.Node == "" {
 		s.Node = node
 	}

@@ -1,7 +1,8 @@
 package datadir
 
 import (
-	"crypto/rand"
+	"uuid"
+
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -10,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"muster/catalog/pkg/atomicfile"
 	"muster/consensus/logstore"
@@ -29,7 +28,7 @@ const (
 func NodeID(dir, configured string, log *slog.Logger) (string, error) {
 	switch {
 	case dir == "" && configured == "":
-		return newUUID()
+		return uuid.New().String(), nil
 	case dir == "":
 		return strings.ToLower(configured), nil
 	case configured != "":
@@ -65,9 +64,7 @@ func NodeID(dir, configured string, log *slog.Logger) (string, error) {
 		atomicfile.GiveUp(log, path, "the id of this node; it gets a new one", err)
 	}
 	if known == "" {
-		if known, err = newUUID(); err != nil {
-			return "", err
-		}
+		known = uuid.New().String()
 	}
 	return writeNodeID(dir, known)
 }
@@ -148,14 +145,6 @@ func readNodeIDCopy(dir string, log *slog.Logger) string {
 }
 
 func nodeIDCopy(id string) string { return fmt.Sprintf("%s %x\n", id, sha256.Sum256([]byte(id))) }
-
-func newUUID() (string, error) {
-	id, err := uuid.NewRandomFromReader(rand.Reader)
-	if err != nil {
-		return "", fmt.Errorf("make node id: %w", err)
-	}
-	return id.String(), nil
-}
 
 // writeNodeID saves id in dir and returns it in lower case.
 func writeNodeID(dir, id string) (string, error) {
