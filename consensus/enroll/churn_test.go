@@ -3,7 +3,6 @@ package enroll
 import (
 	"testing"
 	"time"
-	"uuid"
 
 	"muster/catalog"
 	"muster/catalog/command"

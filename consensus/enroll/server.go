@@ -13,7 +13,6 @@ import (
 	"net"
 	"sync"
 	"time"
-	"uuid"
 
 	"golang.org/x/time/rate"
 
