@@ -33,8 +33,8 @@ type Check struct {
 	ModifyIndex  uint64
 }
 
-// Condition refines a check's status; package health has the values. Followers of older releases drop it, so it is part of
-// no digest, and a change of it alone moves no index. The HTTP API's checks do not show it.
+// Condition refines a check's status; package health has the values. It is part of no digest,
+// and a change of it alone moves no index. The HTTP API's checks do not show it.
 type Condition string
 
 // MaxCheckOutput is how many bytes of a probe's output are kept.
@@ -43,8 +43,7 @@ const MaxCheckOutput = 4096
 // untilLayout ends the notes of maintenance that expires. The catalog has no other record of that time.
 const untilLayout = " (until " + time.RFC3339 + ")"
 
-// DrainOverNotes are the notes of the maintenance that follows a drain, until the instance's probes end it. Commands of
-// 0.5.0 tell it from a drain by this text, so it must not change.
+// DrainOverNotes are the notes of the maintenance that follows a drain, until the instance's probes end it.
 const DrainOverNotes = "The drain is over, and the instance waits for its checks to pass again."
 
 // MaintenanceNotes returns the notes of an agent's maintenance check. A zero time means that it has no end.

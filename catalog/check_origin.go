@@ -17,7 +17,7 @@ const (
 	FromLiveness
 )
 
-// holdCheckPrefix starts like the ID of every maintenance check of an instance. So Consul's clients and older releases
+// holdCheckPrefix starts like the ID of every maintenance check of an instance. So Consul's clients
 // treat the check as one.
 const holdCheckPrefix = ServiceMaintenancePrefix + "_hold:"
 

@@ -8,7 +8,7 @@ type LateCause string
 const (
 	// Slow means that the latest probe is overdue.
 	Slow LateCause = "slow"
-	// Flaky means that failures keep returning. 0.5.0 has named the value.
+	// Flaky means that failures keep returning.
 	Flaky LateCause = "relapse"
 )
 

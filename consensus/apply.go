@@ -21,8 +21,7 @@ func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result,
 	if err != nil {
 		return command.Result{}, err
 	}
-	// A follower's level may be outdated. It gives the error that sends the caller to the leader.
-	if err := command.RequireLevel(c, r.state.Snapshot().Level()); err != nil && r.IsLeader() {
+	if err := r.requireLevel(ctx, c); err != nil {
 		return command.Result{}, err
 	}
 	start, before := time.Now(), r.state.Applied()

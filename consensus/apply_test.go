@@ -62,7 +62,7 @@ func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the no-op of the election and the barrier
+	for range 3 { // the no-op of the election, the barrier and the level
 		f.gate <- struct{}{}
 	}
 	awaitLead(t, r, true)
@@ -193,15 +193,4 @@ func benchmarkWrites(b *testing.B, r *Replica, writers int, disk *countedDisk) {
 	work.Wait()
 	b.StopTimer()
 	b.ReportMetric(float64(disk.syncs.Load())/float64(b.N), "fsync/op")
-}
-
-// An older server stops at a command that it does not know, whichever code has sent it.
-func TestLaterCommandStaysOutOfTheLog(t *testing.T) {
-	r, st := leader(t, config(t.TempDir()))
-	put(t, r, "a")
-	before := st.Applied()
-	_, err := r.Apply(t.Context(), &command.SetZone{})
-	if catalog.CodeOf(err) != catalog.Unavailable || st.Applied() != before {
-		t.Errorf("at level %d: got %v and index %d, want a refusal at index %d", st.Snapshot().Level(), err, st.Applied(), before)
-	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
-	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 	"muster/contrib/testkit/testwait"
@@ -222,7 +221,6 @@ func formOnDisk(t *testing.T, n int) *cluster {
 	}
 	c.bootstrap()
 	c.put(nil, "formed")
-	c.setLineage(c.leader(), catalog.Lineage{1})
 	c.put(nil, "named")
 	c.expect(c.members, "named")
 	return c
@@ -286,14 +284,4 @@ func (c *cluster) revive(m *member) {
 	m.Close()
 	c.isolate(m, false)
 	c.start(m)
-}
-
-// setLineage gives the cluster a lineage and the newest level, as a real leader does at startup.
-func (c *cluster) setLineage(m *member, l catalog.Lineage) {
-	c.t.Helper()
-	for _, cmd := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
-		if _, err := m.Apply(testwait.Context(c.t), cmd); err != nil {
-			c.t.Fatal(err)
-		}
-	}
 }

@@ -84,8 +84,8 @@ func (r *Replica) syncLeadership(node *raft.Raft) {
 	}
 }
 
-// establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
-// it fails, the next event or tick retries.
+// establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader.
+// It also raises a level that is too low. If it fails, the next event or tick retries.
 //
 // It does nothing during a transfer. The target runs for election with the log that it has, and the barrier would make
 // every other log longer. The target would lose, and the cluster would have no leader until the next election.
@@ -97,6 +97,10 @@ func (r *Replica) establish(node *raft.Raft) bool {
 	term, stalls := node.CurrentTerm(), r.watchdog.Stalls()
 	if err := r.call(context.Background(), func(node *raft.Raft) error { return node.Barrier(0).Error() }); err != nil {
 		r.log.Debug("leadership not established", "term", term, "error", err)
+		return false
+	}
+	if err := r.reachMinLevel(); err != nil {
+		r.log.Warn("cannot raise the cluster's level, so this server does not lead yet", "term", term, "error", err)
 		return false
 	}
 	// Raft answers barriers even if the FSM has halted.

@@ -69,7 +69,6 @@ func TestServerOfAnotherCluster(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := form(t, 3, stableLeader)
 		leader := c.leader()
-		c.setLineage(leader, catalog.Lineage{1})
 		other := newCluster(t, stableLeader)
 		other.net = c.net
 		other.members = make([]*member, 3) // skip the IDs of the first cluster
@@ -78,7 +77,6 @@ func TestServerOfAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		awaitLead(t, foreign.Replica, true)
-		other.setLineage(foreign, catalog.Lineage{2})
 		put(t, foreign.Replica, keys("theirs", 100)...)
 
 		if err := leader.AddServer(testwait.Context(t), Server{ID: foreign.cfg.ID, Address: foreign.cfg.Address}); err != nil {

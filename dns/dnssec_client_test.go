@@ -30,9 +30,9 @@ import (
 // signingServer implements dns.Servers with one handler.
 type signingServer struct {
 	*dns.Handler
-	keys      *dnssec.Keys
-	old, gone atomic.Bool
-	asked     atomic.Int32
+	keys  *dnssec.Keys
+	gone  atomic.Bool
+	asked atomic.Int32
 }
 
 func newSigningServer(t *testing.T, rows *state.State, change func(*resolve.Config)) *signingServer {
@@ -42,12 +42,10 @@ func newSigningServer(t *testing.T, rows *state.State, change func(*resolve.Conf
 }
 
 func (s *signingServer) Sign(ctx context.Context, request []byte, _ uint64) ([]byte, error) {
-	switch s.asked.Add(1); {
-	case s.gone.Load():
+	s.asked.Add(1)
+	if s.gone.Load() {
 		_ = wait.Sleep(ctx, 5*time.Second)
 		return nil, errors.New("timeout")
-	case s.old.Load():
-		return nil, dns.ErrOldServers
 	}
 	return s.SignFor(request)
 }
@@ -140,36 +138,33 @@ func deregister(t *testing.T, rows *state.State, node, service string) {
 	}
 }
 
-// A client agent has valid signatures for every form of name, from new and from old servers. It keeps them through the
-// loss of all servers and a restart.
+// A client agent has valid signatures for every form of name. It keeps them through the loss of all servers and a
+// restart.
 func TestSignaturesFromServer(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			rows, file := dnstest.Catalog(t, signedCatalog), filepath.Join(t.TempDir(), "signatures")
-			server := newSigningServer(t, rows, signedConfig)
-			server.old.Store(old)
-			askAll := func(c *signingClient, when string) {
-				for _, a := range signedAnswers {
-					got, err := validated(c.exchange(signedQuery(t, a.name, a.qtype)), server.keys, a.name, a.qtype)
-					if err != nil || got != a.want {
-						t.Errorf("%s %s %s, old server %t: %s, %v; want %s", a.name, mdns.Type(a.qtype), when, old, got, err, a.want)
-					}
-				}
-				if refused := c.NotConfirmed(); len(refused) > 0 {
-					t.Errorf("%s: not confirmed: %q", when, refused)
+	synctest.Test(t, func(t *testing.T) {
+		rows, file := dnstest.Catalog(t, signedCatalog), filepath.Join(t.TempDir(), "signatures")
+		server := newSigningServer(t, rows, signedConfig)
+		askAll := func(c *signingClient, when string) {
+			for _, a := range signedAnswers {
+				got, err := validated(c.exchange(signedQuery(t, a.name, a.qtype)), server.keys, a.name, a.qtype)
+				if err != nil || got != a.want {
+					t.Errorf("%s %s %s: %s, %v; want %s", a.name, mdns.Type(a.qtype), when, got, err, a.want)
 				}
 			}
-			first := server.client(t, rows, file, signedConfig)
-			askAll(first, "with a server")
-			first.stop()
-			server.gone.Store(true)
-			before := server.asked.Load()
-			askAll(server.client(t, rows, file, signedConfig), "after a restart without a server")
-			if n := server.asked.Load() - before; n > 0 {
-				t.Errorf("%d requests for signatures that were saved", n)
+			if refused := c.NotConfirmed(); len(refused) > 0 {
+				t.Errorf("%s: not confirmed: %q", when, refused)
 			}
-		})
-	}
+		}
+		first := server.client(t, rows, file, signedConfig)
+		askAll(first, "with a server")
+		first.stop()
+		server.gone.Store(true)
+		before := server.asked.Load()
+		askAll(server.client(t, rows, file, signedConfig), "after a restart without a server")
+		if n := server.asked.Load() - before; n > 0 {
+			t.Errorf("%d requests for signatures that were saved", n)
+		}
+	})
 }
 
 func TestAnswersWithoutAServer(t *testing.T) {

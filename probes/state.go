@@ -209,7 +209,6 @@ func (v checkState) output(result Result, t thresholds, limit int) string {
 }
 
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
-// `muster ready` of 0.4.0 recognizes a failed probe by this note.
 func (v checkState) thresholdNote(res Result, t thresholds) string {
 	switch result := res.Status; {
 	case v.unconfirmed() && res.Refused:

@@ -158,7 +158,7 @@ func (m Mode) String() string {
 	return text
 }
 
-// ParseMode is the inverse of String. Older releases send "", which means off. An unknown text means deny.
+// ParseMode is the inverse of String. An empty text means off, and an unknown one deny.
 func ParseMode(text string) Mode {
 	if text == "" || text == modeOff {
 		return Mode{}

@@ -190,7 +190,7 @@ type ExplainedCheck struct {
 	// Late and LateCause are as in [CheckStanding].
 	Late      bool   `json:",omitempty"`
 	LateCause string `json:",omitempty"`
-	// DrainOver is as in [CheckStanding]. It is never set below level 9, or for an agent of 0.5.0.
+	// DrainOver is as in [CheckStanding].
 	DrainOver bool `json:",omitempty"`
 	// Awaited is as in [CheckStanding]. It is set only for checks of this agent.
 	Awaited bool `json:",omitempty"`

@@ -30,7 +30,7 @@ type Invitation struct {
 	State       string // open, used, expired or revoked
 	Node        string `json:",omitempty"`
 	Services    []string
-	Created     time.Time `json:",omitzero"` // zero from servers up to 0.4.0
+	Created     time.Time `json:",omitzero"` // zero if an old release has created it
 	Expires     time.Time
 	MaxUses     int // 0: no limit
 	Uses        int

@@ -114,7 +114,7 @@ type HistoryState struct {
 	Failed          bool   `json:",omitempty"`
 	// Late means that the instance is slow or flaky.
 	Late bool `json:",omitempty"`
-	// Flaky means that it is late, and known not to be slow. It is never set below level 9.
+	// Flaky means that it is late, and known not to be slow.
 	Flaky bool `json:",omitempty"`
 	// Priority is dns.priority of the instance, or nil for the default.
 	Priority *int `json:",omitempty"`
@@ -168,7 +168,7 @@ type PastInstance struct {
 	ID   string
 	HistoryState
 	// Verdict says why the instance was in DNS or not: "healthy", a guard, or a verdict of an explanation. It is empty if the
-	// status is unknown, and from servers of state level 4.
+	// status is unknown.
 	Verdict string `json:",omitempty"`
 	// OutMs is for how many milliseconds of the requested span it was not in DNS, and OutWhy the last reason.
 	OutMs  int64          `json:",omitempty"`

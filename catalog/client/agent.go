@@ -135,7 +135,7 @@ func (c *Client) Ready(ctx context.Context) error {
 }
 
 // ReadyWithCurrentSettings is like [Client.Ready], but also fails while the agent runs with its former settings or with
-// HTTPS closed. Agents before 0.4.0 answer as for Ready.
+// HTTPS closed.
 func (c *Client) ReadyWithCurrentSettings(ctx context.Context) error {
 	query := url.Values{"current-settings": {"true"}}
 	_, err := c.call(ctx, apiCall{method: http.MethodGet, path: "/v1/health/ready", query: query})

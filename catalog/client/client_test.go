@@ -117,8 +117,6 @@ func TestErrorCodes(t *testing.T) {
 		want         api.ErrorCode
 	}{
 		{"token_unchecked", "in other words", api.TokenUnchecked},
-		{"", "this agent does not know the token and cannot ask the leader: no leader", api.TokenUnchecked},
-		{"", "the server was lost; the write may or may not have been applied", api.OutcomeUnknown},
 		{"", "No cluster leader", ""},
 	} {
 		agent := clientTo(t, func(w http.ResponseWriter, _ *http.Request) {

@@ -93,7 +93,7 @@ func (c *Client) enableDNSSEC(ctx context.Context, holdDown time.Duration, query
 	return c.changeDNSSEC(ctx, map[string]any{"Action": "enable", "HoldDown": holdDown.String()}, query)
 }
 
-// forced returns the query of a forced change. Older servers ignore the parameter, but would refuse a field in the body.
+// forced returns the query of a forced change.
 func forced(datacenter string) url.Values {
 	query := Query{Datacenter: datacenter}.values()
 	query.Set("force", "")
@@ -156,7 +156,7 @@ func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*ap
 }
 
 // DNSExceptions returns where the agent's DNS answers do not follow from the statuses in its catalog. The status is 404
-// if its DNS is off, or if it runs 0.4.0 or older.
+// if its DNS is off.
 func (c *Client) DNSExceptions(ctx context.Context) (*api.DNSExceptions, error) {
 	return get[*api.DNSExceptions](ctx, c, "/v1/dns/exceptions", "", nil)
 }

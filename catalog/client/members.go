@@ -45,20 +45,21 @@ func setFlag(query url.Values, name string, on bool) {
 
 // NoServer lists the live agents that cannot reach a server. The cluster cannot know the health of their services.
 func NoServer(members []api.AgentMember) []string {
-	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["no-server"] != "" })
+	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["no-server"] != "" && !isTooOld(m) })
 }
 
-// PlainText lists the agents that reach servers without TLS while others use it. It considers only versions of which
-// some agent uses TLS, because older versions do not report it.
+// PlainText lists the agents that reach servers without TLS while others use it.
 func PlainText(members []api.AgentMember) []string {
-	builds := map[string]bool{} // versions of the agents that use TLS
-	for _, m := range members {
-		if m.Tags["tls"] != "" {
-			builds[m.Version()] = true
-		}
+	if !slices.ContainsFunc(members, func(m api.AgentMember) bool { return m.Tags["tls"] != "" }) {
+		return nil
 	}
-	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["tls"] == "" && builds[m.Version()] })
+	return aliveWhere(members, func(m api.AgentMember) bool { return m.Tags["tls"] == "" && !isTooOld(m) })
 }
+
+// TooOld lists the live agents whose release is too old to work with that of the queried agent.
+func TooOld(members []api.AgentMember) []string { return aliveWhere(members, isTooOld) }
+
+func isTooOld(m api.AgentMember) bool { return m.Tags[api.TagTooOld] != "" }
 
 // aliveWhere returns the sorted names of the live members that match.
 func aliveWhere(members []api.AgentMember, match func(api.AgentMember) bool) []string {

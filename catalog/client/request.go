@@ -118,7 +118,6 @@ type Read struct {
 	Whole           bool       // fail if ACLs have filtered the result
 
 	// MissingRules, if set, is called with the rules that the token lacks if it can read nothing of what is asked for.
-	// Agents up to 0.8.0 do not report that.
 	MissingRules func(rules string)
 }
 

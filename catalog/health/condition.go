@@ -21,7 +21,8 @@ const (
 	Announcing catalog.Condition = "announcing"
 	// LostLock is Announcing for a node that has lost a lock since. A tag of its instances may name a role that has moved.
 	LostLock catalog.Condition = "lost-lock"
-	// Unheard means that the agent is alive, cannot reach a server, and is too old to announce its failures.
+	// Unheard means that the agent is alive, cannot reach a server, and cannot announce its failures. Only rows that
+	// an old release has stored have this condition.
 	Unheard catalog.Condition = "unheard"
 	// Unsynced means that the agent is back after a failure, and has not reported its services yet.
 	Unsynced catalog.Condition = "unsynced"
@@ -55,8 +56,8 @@ const (
 
 const noServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
 
-// nodeChecks holds the status and the texts of serfHealth in each condition. Agents up to level 4 compare these
-// texts, so they must not change. [Storable] reads the table, so a new entry needs a new level.
+// nodeChecks holds the status and the texts of serfHealth in each condition. Rows from below level 5 have only
+// these texts, so they must not change. [Storable] reads the table, so a new entry needs a new level.
 var nodeChecks = map[catalog.Condition]catalog.Check{
 	Alive:      {Status: catalog.Passing, Output: "Agent alive and reachable"},
 	Announcing: {Status: catalog.Passing, Output: noServerOutput, Notes: "It announces failed instances by gossip."},

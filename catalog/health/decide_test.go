@@ -148,8 +148,7 @@ func TestNoGradeComesFromAnOutput(t *testing.T) {
 		{"a flaky check", catalog.Flaky, FlakyOutput("503"), Flaky, catalog.Flaky},
 		{"its output is discarded", catalog.Flaky, "", Flaky, catalog.Flaky},
 		{"the output of a slow one looks flaky", catalog.Slow, FlakyOutput("503"), Slow, catalog.Slow},
-		{"a flaky check of 0.5.0", "", "relapse: it fails some of its probes. The last error:\n503", Slow, catalog.Flaky},
-		{"a slow check of 0.5.0", "", "HTTP GET /: 200 OK", Slow, catalog.Slow},
+		{"a row from below level 9 has no cause", "", FlakyOutput("503"), Slow, ""},
 	} {
 		row := &catalog.Check{ServiceID: "i", Status: catalog.Passing, Condition: Late, LateCause: c.field, Output: c.output}
 		if GradeOf(row) != c.grade || CauseOfLate(row) != c.shown {

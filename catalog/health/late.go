@@ -29,8 +29,8 @@ const (
 // IsLate reports whether a check makes its instance slow or flaky.
 func IsLate(c *catalog.Check) bool { return c.Condition == Late && c.ServiceID != "" }
 
-// GradeOf returns the grade that a check gives its instance. A late check has no cause below [catalog.LevelCauses], or if
-// its agent or a relay runs 0.5.0. It then counts as slow, so that all such instances rank alike.
+// GradeOf returns the grade that a check gives its instance. A late check that was stored below [catalog.LevelCauses]
+// has no cause. It counts as slow, so that all such instances rank alike.
 func GradeOf(c *catalog.Check) Grade {
 	switch {
 	case !IsLate(c):
@@ -43,13 +43,10 @@ func GradeOf(c *catalog.Check) Grade {
 
 // CauseOfLate returns why a check is late, for people. It is empty if the check is not, or if that is unknown.
 func CauseOfLate(c *catalog.Check) catalog.LateCause {
-	switch {
-	case !IsLate(c):
+	if !IsLate(c) {
 		return ""
-	case c.LateCause != "":
-		return c.LateCause
 	}
-	return causeFromOutput(c.Output)
+	return c.LateCause
 }
 
 // WorstCause returns why an instance with these checks is late, for people.

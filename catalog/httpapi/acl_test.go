@@ -39,8 +39,7 @@ func newACLFixture(t *testing.T) *aclFixture {
 func (a *aclFixture) aclDeps() *ACL {
 	return &ACL{
 		Resolver: acl.NewResolver("dc1", a.config.Fallback()), Config: func() acl.Config { return a.config }, ResetFile: a.resetFile,
-		SetToken:     func(kind, secret string) error { a.set[kind] = secret; return nil },
-		OlderServers: func() []string { return []string{"n7"} },
+		SetToken: func(kind, secret string) error { a.set[kind] = secret; return nil },
 	}
 }
 
@@ -277,16 +276,6 @@ func TestBootstrapAgain(t *testing.T) {
 	}
 	if _, err := os.Stat(a.resetFile); err == nil {
 		t.Error("the file is still there")
-	}
-}
-
-// A command that older servers cannot read must not reach the log.
-func TestACLDuringUpgrade(t *testing.T) {
-	a := &aclFixture{config: acl.DefaultConfig()}
-	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.aclDeps() })
-	r := a.as("", "PUT", "/v1/acl/bootstrap", "")
-	if r.status != 500 || !strings.Contains(r.body, `upgrade ["n7"]`) || a.consensus.applied() != 0 {
-		t.Errorf("%d %s, %d commands", r.status, r.body, a.consensus.applied())
 	}
 }
 

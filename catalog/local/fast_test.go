@@ -1,8 +1,6 @@
 package local
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -33,55 +31,32 @@ func TestFastChecksSurviveARestart(t *testing.T) {
 	}
 }
 
-// Releases up to level 5 read the first value of a file, and those of levels 6 and 7 the second.
-func TestOlderReleasesFindTheTimesOfAFastCheck(t *testing.T) {
-	data, err := encodeRecord(record{Service: new(svc("web", fast("c")).Normalize())})
-	must(t, err)
-
-	_, body, _ := bytes.Cut(data, []byte("\n"))
-	values := json.NewDecoder(bytes.NewReader(body))
-	for n := range 2 {
-		var r record
-		must(t, values.Decode(&r))
-
-		if c := r.Service.Checks[0]; c.Interval != time.Second || c.Timeout != 10*time.Second || len(r.Fast) != n {
-			t.Errorf("value %d has the interval %v, the timeout %v and %d originals", n, c.Interval, c.Timeout, len(r.Fast))
-		}
-	}
-}
-
 func TestLatenessIsSynced(t *testing.T) {
 	sound := health.Result{Status: catalog.Passing}
 	slow := health.Result{Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Slow}
 	flaky := health.Result{Status: catalog.Passing, Condition: health.Late, LateCause: catalog.Flaky}
 
 	// The results have no output, as with discard_check_output. So only the field can tell the causes apart.
-	for level, want := range map[int]string{
-		catalog.LevelLate - 1: "sound/0 sound/0 sound/0 sound/0",
-		catalog.LevelLate:     "slow/1 slow/0 slow/0 sound/1",
-		catalog.LevelCauses:   "slow/1 flaky/1 slow/1 sound/1",
-	} {
-		inBubble(t, nil, func(b *fixture) {
-			b.store.cfg.HasLevel = func(needed int) bool { return level >= needed }
-			_, err := b.Apply(t.Context(), &command.SetLevel{Level: level})
-			must(t, err, b.store.Register(svc("a", fast("c")), false), b.store.Report("c", sound))
-			time.Sleep(time.Minute)
+	const want = "slow/1 flaky/1 slow/1 sound/1"
+	inBubble(t, nil, func(b *fixture) {
+		_, err := b.Apply(t.Context(), &command.SetLevel{Level: catalog.Level})
+		must(t, err, b.store.Register(svc("a", fast("c")), false), b.store.Report("c", sound))
+		time.Sleep(time.Minute)
 
-			var got []string
-			for _, res := range []health.Result{slow, flaky, slow, sound} {
-				before := b.applied()
-				must(t, b.store.Report("c", res))
-				time.Sleep(5 * time.Minute)
+		var got []string
+		for _, res := range []health.Result{slow, flaky, slow, sound} {
+			before := b.applied()
+			must(t, b.store.Report("c", res))
+			time.Sleep(5 * time.Minute)
 
-				grade := health.GradeOf(b.state.Snapshot().Check(self.Name, "c"))
-				word := [...]string{health.Sound: "sound", health.Flaky: "flaky", health.Slow: "slow"}[grade]
-				got = append(got, fmt.Sprint(word, "/", b.applied()-before))
-			}
-			if strings.Join(got, " ") != want {
-				t.Errorf("level %d: the grades, with the writes for each, are %q, want %q", level, got, want)
-			}
-		})
-	}
+			grade := health.GradeOf(b.state.Snapshot().Check(self.Name, "c"))
+			word := [...]string{health.Sound: "sound", health.Flaky: "flaky", health.Slow: "slow"}[grade]
+			got = append(got, fmt.Sprint(word, "/", b.applied()-before))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("the grades, with the writes for each, are %q, want %q", got, want)
+		}
+	})
 }
 
 func TestLatenessEndsWithTheAgent(t *testing.T) {
@@ -93,31 +68,6 @@ func TestLatenessEndsWithTheAgent(t *testing.T) {
 
 		if c := startProcess(t, a.killed(t), "boot1").Checks()[0]; c.Status != catalog.Passing || c.Condition != "" {
 			t.Errorf("after the restart: %+v", c)
-		}
-	})
-}
-
-// Below level 9, the cause is only in the output, whose changes otherwise wait for minutes.
-func TestCauseOfLatenessIsSynced(t *testing.T) {
-	inBubble(t, nil, func(b *fixture) {
-		_, err := b.Apply(t.Context(), &command.SetLevel{Level: catalog.LevelLate})
-		must(t, err, b.store.Register(svc("a", fast("c")), false))
-
-		for _, step := range []struct {
-			output string
-			want   catalog.LateCause
-		}{
-			{"HTTP GET /: 200 OK", catalog.Slow},
-			{health.FlakyOutput("HTTP GET /: 503"), catalog.Flaky},
-			{"HTTP GET /: 200 OK Output: relapse: none", catalog.Slow},
-			{"", ""},
-		} {
-			must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Condition: health.Late, Output: step.output}))
-			time.Sleep(time.Second)
-
-			if got := health.CauseOfLate(b.state.Snapshot().Check(self.Name, "c")); got != step.want {
-				t.Errorf("after the output %q, the catalog has the cause %q, want %q", step.output, got, step.want)
-			}
 		}
 	})
 }

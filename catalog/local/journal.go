@@ -121,7 +121,7 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 		write = m.states.Keep
 	}
 
-	// An older release would send these conditions to the servers, and never take them back.
+	// These conditions end by what this process knows, so the next one would never take them back.
 	condition := st.row.Condition
 	if condition == health.Late || condition == health.DrainOver {
 		condition = ""

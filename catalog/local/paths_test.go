@@ -1,7 +1,6 @@
 package local
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -111,20 +110,4 @@ func TestAPathKeepsItsStatusAcrossARestart(t *testing.T) {
 			t.Errorf("after the restart: %s, want a passing check", got)
 		}
 	})
-}
-
-func TestAPathOverHTTPWaitsWhileTheLevelIsKept(t *testing.T) {
-	kept := errors.New("raise max_level")
-	s := open(t, "")
-	s.cfg.RequirePaths = func() error { return kept }
-	must(t, s.Register(webAt("", 80), false))
-
-	if err := s.Register(webAt("", 80, pathCheck("health", "")), false); !errors.Is(err, kept) {
-		t.Errorf("a service with a path: got %v, want the refusal", err)
-	}
-	if err := s.RegisterCheck(pathCheck("health", "web")); !errors.Is(err, kept) {
-		t.Errorf("a check with a path: got %v, want the refusal", err)
-	}
-
-	load(t, s, []catalog.ServiceDefinition{webAt("", 80, pathCheck("health", ""))})
 }

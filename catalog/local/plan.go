@@ -377,8 +377,8 @@ func sameInstance(want, have *catalog.Instance) bool {
 	return w.SameRegistration(have)
 }
 
-// sameStatus reports whether the catalog has a check's status, confirmation and lateness. A catalog below
-// [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
+// sameStatus reports whether the catalog has a check's status, confirmation and lateness. A failure that the
+// catalog has as confirmed is not taken back to an unconfirmed one.
 func sameStatus(want, have *catalog.Check) bool {
 	if !sameLateness(want, have) {
 		return false
@@ -389,10 +389,9 @@ func sameStatus(want, have *catalog.Check) bool {
 	return want.Status == have.Status && (health.Confirmed(have) || !health.Confirmed(want))
 }
 
-// sameLateness reports whether two versions of a check are slow or flaky in the same way. Below [catalog.LevelCauses],
-// only their outputs can tell.
+// sameLateness reports whether two versions of a check are slow or flaky in the same way.
 func sameLateness(a, b *catalog.Check) bool {
-	return health.IsLate(a) == health.IsLate(b) && a.LateCause == b.LateCause && health.CauseOfLate(a) == health.CauseOfLate(b)
+	return health.IsLate(a) == health.IsLate(b) && a.LateCause == b.LateCause
 }
 
 // sameDefinition compares everything except status and output.

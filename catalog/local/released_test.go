@@ -1,7 +1,6 @@
 package local
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,7 +12,7 @@ import (
 )
 
 // Release 0.4.0 wrote these files. Each has a fast check, which must come back without an interval.
-func TestReleasedRecordsKeepTheirBytes(t *testing.T) {
+func TestReleasedRecordsOfFastChecks(t *testing.T) {
 	for name, want := range map[string]catalog.CheckDefinition{
 		"fast-service": {ID: "service:web", Name: "Service 'web' check", ServiceID: "web", HTTP: "/"},
 		"fast-check":   {ID: "alone", Name: "alone", ServiceID: "web", HTTP: "/", Timeout: 3 * time.Second},
@@ -33,8 +32,10 @@ func TestReleasedRecordsKeepTheirBytes(t *testing.T) {
 				t.Errorf("the check is read as %+v, want %+v", got, want)
 			}
 
-			if got, err := encodeRecord(r); !bytes.Equal(got, released) {
-				t.Errorf("the file is written as %q (%v), want %q", got, err, released)
+			saved, err := encodeRecord(r)
+			must(t, err)
+			if again, err := decodeRecord(saved); !reflect.DeepEqual(again, r) {
+				t.Errorf("after another save, the record is %+v (%v), want %+v", again, err, r)
 			}
 		})
 	}

@@ -71,38 +71,6 @@ func TestARuleThatCannotBeRemovedIsNoDenial(t *testing.T) {
 	})
 }
 
-func TestSinglePrimaryBecomesActiveWithItsLevel(t *testing.T) {
-	followsState := func(c *Config, _ *SyncConfig, b *fixture) {
-		c.HasLevel = func(level int) bool { return b.state.Snapshot().Level() >= level }
-	}
-
-	inBubble(t, followsState, func(b *fixture) {
-		isActive := func() bool { return b.state.Snapshot().Instance("n1", "a").TagRule("primary").SinglePrimary }
-		b.setLevel(t, catalog.LevelSinglePrimary-1)
-		must(t, b.store.Register(withSinglePrimary(), false))
-		reportAll(t, b.store, "up passes", synctest.Wait)
-		pause(soon)
-
-		b.wantTags(t, "v1 primary")
-		if isActive() || !b.store.ServiceSynced(b.state.Snapshot(), "a") {
-			t.Errorf("below its level, the key is active (%t), or callers would wait for it", isActive())
-		}
-
-		b.setLevel(t, catalog.LevelSinglePrimary)
-		pause(70 * time.Second)
-		b.wantTags(t, "v1 primary")
-		if !isActive() {
-			t.Error("the key is not active after the level has risen")
-		}
-
-		written := b.applied()
-		pause(10 * time.Minute)
-		if b.applied() != written {
-			t.Errorf("%d writes while nothing has changed", b.applied()-written)
-		}
-	})
-}
-
 // Every release reads the first value of a record, and refuses a field in it that it does not know.
 func TestOlderReleasesCanReadARecordWithSinglePrimary(t *testing.T) {
 	def := withSinglePrimary().Normalize()

@@ -101,7 +101,7 @@ func (e *edit) maintain(serviceID string, c check) {
 }
 
 // vacate moves the maintenance of a stopped container away from a service ID that another service has taken. Under an ID
-// of its own it can still be listed and ended, and an earlier release does not give it to the other service.
+// of its own it can still be listed and ended.
 func (e *edit) vacate(serviceID string) {
 	old := e.stoppedCheck(maintenanceID(serviceID))
 	if old == nil {

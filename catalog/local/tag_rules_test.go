@@ -1,7 +1,6 @@
 package local
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,24 +63,6 @@ func TestATagFollowsItsCheck(t *testing.T) {
 		b.wantTags(t, "v1")
 		if b.store.Check(primaryCheck) != nil {
 			t.Error("the check outlives its rule")
-		}
-	})
-}
-
-func TestTagRulesWaitForTheServers(t *testing.T) {
-	tooOld := errors.New("upgrade s1")
-	inBubble(t, func(c *Config, _ *SyncConfig, _ *fixture) { c.RequireTagRules = func() error { return tooOld } }, func(b *fixture) {
-		if err := b.store.Register(withPrimary(ttl("")), false); !errors.Is(err, tooOld) {
-			t.Errorf("a registration over HTTP: %v", err)
-		}
-		load(t, b.store, []catalog.ServiceDefinition{withPrimary(ttl(""))})
-		b.report(t, "c", catalog.Passing)
-		b.report(t, primaryCheck, catalog.Passing)
-		b.wantTags(t, "v1")
-		b.setLevel(t, catalog.LevelTagRules)
-		pause(2 * time.Minute)
-		if b.wantTags(t, "v1 primary"); strings.Count(b.lines(), "upgrade s1") != 1 {
-			t.Errorf("log:\n%s", b.lines())
 		}
 	})
 }

@@ -55,7 +55,7 @@ func TestACLLevel(t *testing.T) {
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL - 1, Lineage: catalog.Lineage{1}})
 	before := persistedBytes(t, s)
 	_, err := s.Apply(s.Applied()+1, aclToken(3))
-	if catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().Require(command.ACLs) == nil || s.Snapshot().ACLIndex() != 0 {
+	if catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().ACLIndex() != 0 {
 		t.Errorf("at level %d: %v", catalog.LevelACL-1, err)
 	}
 	if steps, _, _ := s.Changes().Since(1); len(steps) > 0 {
@@ -66,7 +66,7 @@ func TestACLLevel(t *testing.T) {
 	}
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL, Lineage: catalog.Lineage{1}})
 	apply(t, s, aclToken(3))
-	if s.Snapshot().Require(command.ACLs) != nil || s.Snapshot().ACLIndex() != s.Applied() {
+	if s.Snapshot().ACLIndex() != s.Applied() {
 		t.Errorf("at level %d nothing changes", catalog.LevelACL)
 	}
 }

@@ -81,7 +81,7 @@ func TestTSIGKeysStayWithServers(t *testing.T) {
 func TestTSIGKeysNeedTheLevel(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetLevel{Level: catalog.LevelDNS - 1, Lineage: catalog.Lineage{1}})
-	if _, err := s.Apply(2, &command.SetTSIGKey{Key: tsigKey("dhcp", "*")}); catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().Require(command.Updates) == nil {
+	if _, err := s.Apply(2, &command.SetTSIGKey{Key: tsigKey("dhcp", "*")}); catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("below the level: %v", err)
 	}
 }

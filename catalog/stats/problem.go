@@ -25,6 +25,7 @@ const (
 	Unreachable     Code = "unreachable"       // TCP does not connect
 	HandshakeHangs  Code = "handshake_hangs"   // TCP connects, and the TLS handshake runs out of time
 	TokenRefused    Code = "token_refused"     // the server answers 403
+	OldServer       Code = "old_server"        // the server's release is too old for this agent
 )
 
 // The codes of [NotListeningOn].
@@ -39,7 +40,7 @@ const CodesGroup Group = "error_codes"
 // Problem is the value of an [Error].
 type Problem struct {
 	Text string // empty if there is no error
-	Code Code   // also empty if the agent is too old to send codes
+	Code Code
 }
 
 // Problem returns an error with its code.

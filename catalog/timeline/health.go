@@ -356,8 +356,7 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	return e, true
 }
 
-// hasNewSettings reports whether an instance's definition has changed. A change that moves no index is left out, as it
-// is in the history of older servers.
+// hasNewSettings reports whether an instance's definition has changed. A change that moves no index is left out.
 func hasNewSettings(was, now *catalog.Instance) bool {
 	return !now.SameAs(was) || now.ModifyIndex != was.ModifyIndex && !now.SameDefinition(was)
 }

@@ -307,17 +307,12 @@ func BenchmarkFanOut(b *testing.B) {
 	})
 }
 
-// BenchmarkLoad starts a View from its saved copy, as a rebooted client does. After a crash, the copy is compressed.
+// BenchmarkLoad starts a View from its saved copy, as a rebooted client does.
 func BenchmarkLoad(b *testing.B) {
-	b.Run("plain", func(b *testing.B) { benchmarkLoad(b, false) })
-	b.Run("compressed", func(b *testing.B) { benchmarkLoad(b, true) })
-}
-
-func benchmarkLoad(b *testing.B, compressed bool) {
 	for _, count := range []int{10_000, manyInstances, 2 * manyInstances} {
 		b.Run(fmt.Sprintf("instances=%d", count), func(b *testing.B) {
 			cfg := Config{Datacenter: "dc1", Logger: slog.New(slog.DiscardHandler), Open: dialing("127.0.0.1:1")}
-			cfg.File = copyInForm(b, filled(b, count), time.Now(), compressed)
+			cfg.File = copyOf(b, filled(b, count), time.Now())
 			b.ReportAllocs()
 			for b.Loop() {
 				b.StopTimer()

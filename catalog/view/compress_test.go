@@ -30,21 +30,12 @@ func rowsIn(t *testing.T, path string) []byte {
 	return saved
 }
 
-// expectReadableByOlderReleases reads a saved copy as 0.9.0 does.
-func expectReadableByOlderReleases(t *testing.T, path string, want *state.State) {
-	t.Helper()
-	got := state.NewFollower()
-	if err := got.Restore(bytes.NewReader(rowsIn(t, path))); err != nil {
-		t.Fatal(err)
-	}
-	sameRows(t, got, want)
-}
-
-func TestRowsAreCompressedUntilTheAgentStops(t *testing.T) {
+func TestRowsAreCompressed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, largeCopy))
 		cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
 		_, _, stop := following(t, cfg, a)
+		defer stop()
 		time.Sleep(2 * seenInterval)
 
 		afterCrash, _ := loaded(t, cfg)
@@ -52,43 +43,29 @@ func TestRowsAreCompressedUntilTheAgentStops(t *testing.T) {
 		if saved, plain := len(rowsIn(t, cfg.File)), len(rows(t, a.state)); saved > plain/10 {
 			t.Errorf("rows of %d bytes take %d on disk", plain, saved)
 		}
-
-		stop() // no row has changed since the last save
-		expectReadableByOlderReleases(t, cfg.File, a.state)
 	})
 }
 
-// An agent crashes, starts again while the servers are down, and is then stopped for a rollback.
-func TestAStopWithoutServersUnpacksTheRowsAndKeepsTheirAge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := newServer("a", filled(t, 20))
-		running := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
-		_, _, stop := following(t, running, a)
-		time.Sleep(2 * seenInterval)
+// Releases up to 0.10.0 leave plain rows behind when they stop.
+func TestPlainRowsAreRead(t *testing.T) {
+	want := filled(t, 3)
+	var file bytes.Buffer
+	header := fileHeader{Datacenter: "dc1", Rows: 1, Index: want.Applied()}
+	if err := errors.Join(header.write(&file), want.Snapshot().PersistDiscovery(&file)); err != nil {
+		t.Fatal(err)
+	}
 
-		crashed := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
-		if err := os.CopyFS(filepath.Dir(crashed.File), os.DirFS(filepath.Dir(running.File))); err != nil {
-			t.Fatal(err)
-		}
-		stop()
-		current := headerOf(t, crashed.File+".seen").Current
-
-		a.down = true
-		_, _, stop = following(t, crashed, a)
-		time.Sleep(time.Minute)
-		stop()
-
-		expectReadableByOlderReleases(t, crashed.File, a.state)
-		if got := headerOf(t, crashed.File).Current; !got.Equal(current) {
-			t.Errorf("the rows were current at %v, but the file says %v", current, got)
-		}
-	})
+	got := state.NewFollower()
+	if _, err := readCopy(&file, "dc1", got); err != nil {
+		t.Fatal(err)
+	}
+	sameRows(t, got, want)
 }
 
 func TestDamagedCompressedRowsAreRefused(t *testing.T) {
 	want := filled(t, 3)
 	var file bytes.Buffer
-	header := fileHeader{Datacenter: "dc1", Rows: 1, Index: want.Applied(), compressed: true}
+	header := fileHeader{Datacenter: "dc1", Rows: 1, Index: want.Applied()}
 	if _, err := writeCopy(&file, header, want.Snapshot()); err != nil {
 		t.Fatal(err)
 	}

@@ -10,11 +10,9 @@ import (
 // relayed or saved it. Its field level names that release, by its [catalog.Level]. The copy is reloaded when a source
 // has a higher one. Digests cannot do this job: those for other datacenters leave such fields out.
 
-// Releases below [catalog.LevelFields] state no field level. These values stand in for it.
-const (
-	savedByOlderRelease = 0 // any source may have more, so the first feed asks for a snapshot
-	sentByOlderRelease  = 1
-)
+// unknownFields is the field level of a copy whose file states none. Any source may have more, so the first feed asks
+// for a snapshot.
+const unknownFields = 0
 
 // errNewerSource ends a feed, so that the next one asks for a snapshot.
 var errNewerSource = errors.New("the copy comes from an older release, and may lack fields")

@@ -66,7 +66,7 @@ func TestBatchesGrowWithTheLoad(t *testing.T) {
 			s := newServer("a", filled(t, 3))
 			received := listen(t, s, Follower{})
 			for range tt.followers - 1 {
-				_, leave := s.feeder.subscribe(s, &Follower{})
+				_, leave := s.feeder.subscribe(s)
 				defer leave()
 			}
 			gap, messages := time.Second/time.Duration(tt.changesPerSecond), 0

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/pkg/wait"
 )
 
@@ -30,6 +31,9 @@ var (
 // ErrTokenRefused is wrapped by the error of Config.Open if a server refuses the agent's token.
 var ErrTokenRefused = errors.New("the server refuses this agent's token")
 
+// ErrOldServer ends the feed of a server that lacks [catalog.MinLevel]. Config.Open may wrap it too.
+var ErrOldServer = errors.New("the server runs a release that is too old for this agent")
+
 // ErrBetterServer is the read error of a feed that was ended because another server is known to be current. The view
 // then opens the next feed without a pause.
 var ErrBetterServer = errors.New("switching to a server that is current")
@@ -41,7 +45,7 @@ const TokenAdvice = "set acl.tokens.agent to a token with node:write on this nod
 // follow opens one feed after another until ctx ends.
 func (v *View) follow(ctx context.Context) {
 	backoff, immediate := wait.Backoff{Min: firstBackoff, Max: maxBackoff}, true
-	s := &stream{view: v, staleTimeout: baseStaleTimeout, resync: fieldLevelOf(v) == savedByOlderRelease}
+	s := &stream{view: v, staleTimeout: baseStaleTimeout, resync: fieldLevelOf(v) == unknownFields}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.run(ctx)
@@ -166,6 +170,10 @@ func (s *stream) ended(err error) {
 		s.outage.logged = true
 		s.outage.refusalLogged = true
 		log.Error("servers refuse this agent's token, so its DNS gets no catalog updates", "error", err, "next", TokenAdvice)
+	case errors.Is(err, ErrOldServer) && !s.outage.refusalLogged:
+		s.outage.logged = true
+		s.outage.refusalLogged = true
+		log.Error("servers are too old for this agent, so its DNS gets no catalog updates", "error", err, "next", catalog.TooOldRemedy)
 	case lasts && !s.outage.logged:
 		s.outage.logged = true
 		log.Warn("no server sends catalog updates", "server_before", s.outage.server, "since", s.outage.since, "error", err)

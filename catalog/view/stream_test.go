@@ -280,9 +280,9 @@ func FuzzFrames(f *testing.F) {
 func FuzzPayloads(f *testing.F) {
 	f.Add(status{leader: "10.0.0.1:8300"}.append(nil), true)
 	f.Add(status{leader: "10.0.0.1:8300", datacenters: []byte("{}")}.append(nil), true)
-	f.Add(status{leader: "10.0.0.1:8300", changed: []uint64{7}}.append(nil), true)
-	f.Add(append(status{changed: []uint64{7}}.append(nil), 0, 0, 0, 0, 0), true) // stray bytes are no serial
-	f.Add(append(status{}.append(nil), 0, 0, 2, '{', '}'), true)                 // and no keys
+	f.Add(status{leader: "10.0.0.1:8300", hasSerial: true}.append(nil), true)
+	f.Add(append(status{}.append(nil), 0, 0, 0, 0, 0), true)     // stray bytes are no serial
+	f.Add(append(status{}.append(nil), 0, 0, 2, '{', '}'), true) // and no keys
 	f.Add(scripted().steps(5, 7, state.LogEntry{Index: 6, Command: registration(6)}).b[len(magic)+headBytes:], false)
 	f.Fuzz(func(t *testing.T, data []byte, heartbeat bool) {
 		if heartbeat {

@@ -25,6 +25,8 @@ type Config struct {
 	File string
 	// Datacenter is the catalog's datacenter. A file from another one is not used.
 	Datacenter string
+	// Local means that this agent belongs to the datacenter. It then follows only servers that know [catalog.MinLevel].
+	Local bool
 	// Open returns a server's feed after index since, as [Feeder.Serve] writes it. 0 asks for a snapshot. After a failure it
 	// picks another server.
 	//

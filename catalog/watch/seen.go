@@ -22,7 +22,7 @@ type Seen struct {
 
 	// Readable says that Events is empty only if there were none, and not because of ACLs. Releases up to 0.8.0 omit it.
 	Readable bool `json:",omitempty"`
-	// Failure is the error with which that call has ended, if the watch has a [LastRun]. Releases up to 0.9.0 ignore it.
+	// Failure is the error with which that call has ended, if the watch has a [LastRun].
 	Failure string `json:",omitempty"`
 }
 

@@ -43,7 +43,7 @@ type Watch struct {
 const (
 	firstRetry = time.Second
 	lastRetry  = time.Minute
-	// idlePause separates reads that return without a change, as they do while an agent of release 0.2.0 stops.
+	// idlePause separates reads that return without a change, so that they cannot become a busy loop.
 	idlePause = 200 * time.Millisecond
 )
 

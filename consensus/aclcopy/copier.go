@@ -68,7 +68,7 @@ func (c *Copier) Lead(ctx context.Context) {
 			c.follow(ctx, primary)
 			continue
 		}
-		if c.startsByItself(snap) && snap.Require(command.ACLCopies) == nil {
+		if c.startsByItself(snap) {
 			if err := c.commit(ctx, command.StartCopying(c.Config().PrimaryDatacenter)); err != nil && ctx.Err() == nil {
 				c.Logger.Warn("cannot start to copy tokens, policies and roles, trying again", "error", err)
 			}
@@ -81,7 +81,7 @@ func (c *Copier) Lead(ctx context.Context) {
 // and without enable_token_replication, describe a datacenter with its own tokens.
 func (c *Copier) startsByItself(snap *state.Snapshot) bool {
 	cfg := c.Config()
-	isNew := snap.Level() < catalog.LevelACL || snap.Require(command.ACLCopies) == nil && snap.ACLSource() == nil
+	isNew := snap.ACLSource() == nil
 	return cfg.Secondary(c.Datacenter) && cfg.Tokens.Replication != "" && (cfg.Tokens.InitialManagement == "" || cfg.EnableTokenReplication) &&
 		isNew && snap.ACL().Unused()
 }
@@ -276,9 +276,6 @@ func (c *Copier) commit(ctx context.Context, copies *command.CopyACL) error {
 
 // SetPrimary starts, redirects, resumes or ends the copying.
 func (c *Copier) SetPrimary(ctx context.Context, r api.ACLPrimaryRequest) (out api.ACLPrimaryResult, err error) {
-	if err := c.Snapshot().Require(command.ACLCopies); err != nil {
-		return out, err
-	}
 	c.writing.Lock() // before the fetch, whose rows could otherwise be older than the copies
 	defer c.writing.Unlock()
 	var v version

@@ -169,7 +169,7 @@ func TestForgottenHostsStayOut(t *testing.T) {
 	})
 }
 
-// An older server must reach the same digest from the same log.
+// An old log must replay with its old results.
 func TestNothingNewBelowLevelHosts(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.state = state.New()
@@ -179,7 +179,6 @@ func TestNothingNewBelowLevelHosts(t *testing.T) {
 			{Invite: &enrolment.Invitation{RevokeAfter: time.Minute}}, {EndHosts: &command.EndHosts{}}, {ForgetHosts: []string{"key"}},
 			{Invite: &enrolment.Invitation{Datacenter: "dc2"}}, {SetLink: &enrolment.Link{}}, {AdmitDatacenter: &enrolment.Link{}},
 		} {
-			c.refused(c.state.Snapshot().Require(change.Spec().Feature), "newer version of muster on every server")
 			_, err := c.Apply(t.Context(), change)
 			c.refused(err, "newer version of muster on every server")
 		}

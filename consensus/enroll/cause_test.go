@@ -15,9 +15,6 @@ func TestCauseOfARefusedRenewal(t *testing.T) {
 	}{
 		{"a cause needs no known text", `{"Code": "denied", "Error": "new words", "Cause": "revoked"}`, causeRevoked},
 		{"a cause overrules the text", `{"Code": "denied", "Error": "the CA is revoked", "Cause": "unknown"}`, causeUnknown},
-		{"an older server has revoked the host", `{"Code": "denied", "Error": "the host a is revoked"}`, causeRevoked},
-		{"an older server ends the grace", `{"Code": "denied", "Error": "enroll it with muster invite create"}`, causeExpired},
-		{"an older server lacks the host", `{"Code": "denied", "Error": "this certificate belongs to no enrolled host"}`, causeUnknown},
 		{"only a denial has a cause", `{"Code": "unavailable", "Error": "the server s1 is revoked"}`, ""},
 	} {
 		var r reply
@@ -29,13 +26,5 @@ func TestCauseOfARefusedRenewal(t *testing.T) {
 		if causeOf(err) != c.want || catalog.CodeOf(err) != r.Code || err.Error() != r.Error {
 			t.Errorf("%s: got %q with the cause %q and the code %q, want %q", c.name, err, causeOf(err), catalog.CodeOf(err), c.want)
 		}
-	}
-}
-
-// An older host reads only the text, so that must keep the words that it knows.
-func TestOlderHostsRecogniseARevocation(t *testing.T) {
-	err := errRevoked("a")
-	if causeOf(err) != causeRevoked || causeByText(err.Error()) != causeRevoked {
-		t.Errorf("%q has the cause %q", err, causeOf(err))
 	}
 }

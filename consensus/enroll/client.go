@@ -50,7 +50,7 @@ type Host struct {
 	ID      string
 	HasData bool
 	Key     crypto.Signer
-	// Former is the key of a host that returns. Set it only after [Lapsed], because older servers ignore it.
+	// Former is the key of a host that returns. Set it only after [Lapsed].
 	Former string
 	// HeldToken is the hash of a token that the host has from earlier, or zero. See [Grant.KnowsHeldToken].
 	HeldToken acl.SecretHash

@@ -109,7 +109,7 @@ func CommitFounding(ctx context.Context, path string, raft Raft, snapshot func()
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	for snapshot().Trust() == nil {
-		if !raft.IsLeader() || snapshot().Require(command.Enrolment) != nil {
+		if !raft.IsLeader() {
 			if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
 				return fmt.Errorf("this server did not become the leader: %w", err)
 			}

@@ -19,8 +19,8 @@ func LastHolder(snap *state.Snapshot, node string) *enrolment.Host {
 }
 
 // ServicesOf returns the services that the last holder of a node name may register. None means any service. A host's
-// policy says so, with the changes of operators. A revocation moves the limit into the host's row. Below
-// [catalog.LevelHosts] it does not, and leaves only the invitation.
+// policy says so, with the changes of operators. A revocation moves the limit into the host's row. One below
+// [catalog.LevelHosts] did not, and has left only the invitation.
 func ServicesOf(snap *state.Snapshot, node string) (services []string, known bool) {
 	h := LastHolder(snap, node)
 	if h == nil {

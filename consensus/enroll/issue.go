@@ -161,7 +161,7 @@ func (i Issuer) Renew(snap *state.Snapshot, old *x509.Certificate) (Certificates
 	return i.Issue(trust, host.Role, old.PublicKey)
 }
 
-// errRevoked refuses the renewal of a revoked host. Older hosts know it only by its words.
+// errRevoked refuses the renewal of a revoked host.
 func errRevoked(node string) error {
 	return refuseRenewal(causeRevoked, "the host %s is revoked", node)
 }

@@ -49,7 +49,7 @@ type reply struct {
 	Grant
 	Error   string       `json:",omitempty"`
 	Code    catalog.Code `json:",omitempty"`
-	Cause   cause        `json:",omitempty"` // why a renewal is refused; older servers do not send it
+	Cause   cause        `json:",omitempty"` // why a renewal is refused
 	Leader  string       `json:",omitempty"` // where to ask instead
 	Servers []string     `json:",omitempty"` // where else to ask, if that fails
 	Lapsed  bool         `json:",omitempty"` // a renewal is refused, and the host may return
@@ -64,7 +64,7 @@ type Grant struct {
 	Certificates Certificates `json:",omitzero"`
 	Token        string       `json:",omitempty"`
 	Cluster      Cluster      `json:",omitzero"`
-	// KnowsHeldToken says whether the cluster has [Host.HeldToken]. It is nil without one, and from servers up to 0.3.0.
+	// KnowsHeldToken says whether the cluster has [Host.HeldToken]. It is nil without one.
 	KnowsHeldToken *bool `json:",omitempty"`
 }
 

@@ -92,17 +92,13 @@ func TestAnnouncementExpires(t *testing.T) {
 	})
 }
 
-// The largest announcement fits a packet, and older releases get none.
+// The largest announcement fits a packet.
 func TestAnnouncementLimits(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		long := strings.Repeat("n", maxName)
 		pools := form(t, network.agent("s1", server, defaultTiming), network.agent(long, defaultTiming, func(c *Config) { c.ID = long }))
-		older := startOlder(t, network.agent("old", defaultTiming), pools[0])
 		time.Sleep(time.Second / 2)
 		announce(t, pools[1], strings.Repeat("x", MaxAnnouncement), pools[0])
-		if got := announced(older, long); got != "" {
-			t.Error("an older release got the announcement in a packet")
-		}
 		if err := pools[1].Announce(bytes.Repeat([]byte{1}, MaxAnnouncement+1)); err == nil {
 			t.Error("an announcement over the limit was accepted")
 		}

@@ -176,7 +176,7 @@ func (c *core) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
 	if before, after, found := strings.Cut(text, ErrOtherDatacenter.Error()); found {
 		return fmt.Errorf("%s%w%s", before, ErrOtherDatacenter, after)
 	}
-	if why := MismatchIn(text); why != "" {
+	if why := mismatchIn(text); why != "" {
 		return &MismatchError{why, text}
 	}
 	return errors.New(text)

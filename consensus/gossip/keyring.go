@@ -246,9 +246,9 @@ func MismatchOf(err error) Mismatch {
 	return ""
 }
 
-// MismatchIn finds the mismatch in the text of a join error, from memberlist or from an older agent. memberlist has no
+// mismatchIn finds the mismatch in the text of memberlist's join error. memberlist has no
 // typed errors for it, and the peer's error arrives as text after "remote error".
-func MismatchIn(text string) Mismatch {
+func mismatchIn(text string) Mismatch {
 	_, remote, theirs := strings.Cut(text, "remote error: ")
 	if theirs {
 		text = remote

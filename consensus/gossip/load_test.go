@@ -24,7 +24,7 @@ func TestNamesThatNeverRepeat(t *testing.T) {
 		d, at := &delegate{pools[0]}, netip.MustParseAddrPort("10.255.0.1:8301")
 		for i := range hosts {
 			name := fmt.Sprint("job", i)
-			d.members.markAlive(name, at, meta{ID: name, Datacenter: "dc1", Run: 1, Announces: true, Tags: map[string]string{"job": name}})
+			d.members.markAlive(name, at, meta{ID: name, Datacenter: "dc1", Run: 1, Tags: map[string]string{"job": name}})
 			msg := encoder{kindAnnouncements}
 			msg.announcement(&Announcement{Name: name, ID: name, Payload: []byte("failed"), seq: 1, sent: time.Now()}, time.Now())
 			d.NotifyMsg(msg)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/pkg/owndelay/delaytest"
 )
 
@@ -27,6 +28,22 @@ func TestLibraryLog(t *testing.T) {
 			t.Errorf("%s\nis %q, want %q", tc.line, got, tc.want)
 		}
 	}
+}
+
+func TestAMemberThatIsTooOldIsNamedAndStays(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		var log logBuffer
+		form(t,
+			network.agent("s1", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }),
+			network.agent("last", func(c *Config) { c.Level = catalog.MinLevel }),
+			network.agent("old", func(c *Config) { c.Level = catalog.MinLevel - 1 }))
+		time.Sleep(time.Minute)
+
+		lines := log.lines("level=ERROR", "too old")
+		if len(lines) != 1 || !strings.Contains(lines[0], "member=old") {
+			t.Errorf("the log has %q, want one line about the old member", lines)
+		}
+	})
 }
 
 // A warning of the library is logged as one only if it persists.

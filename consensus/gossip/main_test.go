@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"muster/catalog"
 	"muster/contrib/testkit/testwait"
 )
 
@@ -43,7 +44,7 @@ func defaultTiming(c *Config) { c.Timing = Timing{} }
 
 // agent returns the configuration of a test agent.
 func agent(name string, change ...func(*Config)) Config {
-	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: pingRequestLevel, Bind: loopback, Timing: fastTiming}
+	cfg := Config{Name: name, ID: "id-of-" + name, Datacenter: "dc1", Build: "1.2.3", Level: catalog.Level, Bind: loopback, Timing: fastTiming}
 	for _, c := range change {
 		c(&cfg)
 	}

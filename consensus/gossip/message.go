@@ -13,12 +13,11 @@ import (
 
 // The kinds of message between agents. The kind is a message's first byte.
 const (
-	kindDeparture   = 1
-	kindKeyRequest  = 2
-	kindKeyReply    = 3
-	kindPingRequest = 4
-	kindPingResult  = 5
-	// Only members with Announces get the remaining kinds.
+	kindDeparture     = 1
+	kindKeyRequest    = 2
+	kindKeyReply      = 3
+	kindPingRequest   = 4
+	kindPingResult    = 5
 	kindFailure       = 6
 	kindAnnouncements = 7
 )
@@ -200,16 +199,15 @@ func boolToNumber(b bool) uint64 {
 
 // pingRequest asks a member whether it can reach the member Name.
 type pingRequest struct {
-	ID   uint64 // repeated in the result
-	From string // the sender
-	At   netip.AddrPort
-	Name string
-	// Older releases ignore the remaining fields, and do not send them.
+	ID     uint64 // repeated in the result
+	From   string // the sender
+	At     netip.AddrPort
+	Name   string
 	Direct bool // only the member itself may reply
 	Stream bool // reply by TCP
-	// Target is the address that a witness tries. Without it, as up to level 5, the witness tries the one that it knows.
+	// Target is the address that a witness tries. Without it, the witness tries the one that it knows.
 	Target netip.AddrPort
-	// NodeID is the ID that the member must have, or "" for any. Up to level 7, a member ignores it.
+	// NodeID is the ID that the member must have, or "" for any.
 	NodeID string
 }
 

@@ -109,8 +109,8 @@ func New(cfg Config) (*Pool, error) {
 	p.self = meta{
 		WAN: cfg.WAN, Server: cfg.Server, Protocol: Protocol, RPCPort: cfg.RPCPort, Expect: cfg.Expect,
 		ID: cfg.ID, Datacenter: cfg.Datacenter, Build: cfg.Build, Level: cfg.Level, Encryption: cfg.encryption(keys != nil), Tags: maps.Clone(cfg.Tags),
-		Announces: true,
-		Run:       max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
+
+		Run: max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
 	}
 	p.announcer = newAnnouncer(p.core, p.self.Run)
 	if _, err := p.self.encode(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog"
 	"muster/contrib/testkit/testwait"
 	"muster/metrics"
 )
@@ -30,8 +31,8 @@ func testFormation(t *testing.T, network *memoryNet) {
 	got := byName(pools[2])["s2"]
 	want := Member{
 		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("10.1.0.2"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
-		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("10.1.0.2:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
-		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff, Announces: true,
+		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("10.1.0.2:8300"), Build: "1.2.3", Protocol: Protocol, Level: catalog.Level, Expect: 3,
+		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff,
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > testwait.Timeout {
 		t.Errorf("s2 is\n%+v, want\n%+v", got, want)

@@ -12,7 +12,7 @@ func hostName(i int) string { return fmt.Sprint("host", i) }
 
 // startHost tells a table of a run of a host. The first three hosts are servers.
 func startHost(t *memberTable, i int, run uint64) {
-	t.markAlive(hostName(i), at1, meta{ID: hostName(i), Datacenter: "dc1", Run: run, Server: i < 3, Announces: true})
+	t.markAlive(hostName(i), at1, meta{ID: hostName(i), Datacenter: "dc1", Run: run, Server: i < 3})
 }
 
 func tableOf(hosts int) *memberTable {
@@ -56,19 +56,18 @@ func TestSubsetsFollowTheMembers(t *testing.T) {
 		name           string
 		do             func()
 		servers, peers int
-		older          bool
 	}{
-		{"at first", func() {}, 3, 4, false},
-		{"a server dies", func() { table.markDead("host1") }, 3, 3, false},
-		{"it is forgotten", func() { table.reap(time.Now()) }, 2, 3, false},
-		{"a server becomes an old client", func() { table.markAlive("host2", at1, meta{ID: "host2", Run: 2}) }, 1, 3, true},
-		{"it is declared failed", func() { table.applyFailure(departure{Name: "host2", ID: "host2", Run: 2}) }, 1, 2, false},
-		{"it returns as a server", func() { startHost(table, 2, 3) }, 2, 3, false},
+		{"at first", func() {}, 3, 4},
+		{"a server dies", func() { table.markDead("host1") }, 3, 3},
+		{"it is forgotten", func() { table.reap(time.Now()) }, 2, 3},
+		{"a server becomes a client", func() { table.markAlive("host2", at1, meta{ID: "host2", Run: 2}) }, 1, 3},
+		{"it is declared failed", func() { table.applyFailure(departure{Name: "host2", ID: "host2", Run: 2}) }, 1, 2},
+		{"it returns as a server", func() { startHost(table, 2, 3) }, 2, 3},
 	} {
 		step.do()
-		servers, peers, older := len(pool.Servers()), len(table.alivePeers()), table.hasOlderPeer("host4")
-		if servers != step.servers || peers != step.peers || table.countPeers() != peers || older != step.older {
-			t.Errorf("%s: %d servers, %d peers, an older one: %t", step.name, servers, peers, older)
+		servers, peers := len(pool.Servers()), len(table.alivePeers())
+		if servers != step.servers || peers != step.peers || table.countPeers() != peers {
+			t.Errorf("%s: %d servers, %d peers", step.name, servers, peers)
 		}
 	}
 }

@@ -231,7 +231,7 @@ func (c monitored) Leases(ctx context.Context, server liveness.Member, known uin
 func (c monitored) Members() (members []liveness.Member, changed <-chan struct{}) {
 	changed = c.leader.Changed()
 	for _, m := range c.leader.Members() {
-		is := liveness.Member{Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server, Witness: true, Dead: m.Status == Failed}
+		is := liveness.Member{Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server, Dead: m.Status == Failed}
 		if m.Server {
 			is.Reports = m.Name[1:]
 		}
@@ -248,7 +248,7 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 		if i < simulatedServers {
 			s.dead[p.cfg.Name] = 0
 			s.machines[i].kill()
-		} else if !s.machines[i].ended.Load() && p.self.Announces {
+		} else if !s.machines[i].ended.Load() {
 			living = append(living, i)
 		}
 	}

@@ -12,17 +12,6 @@ import (
 	"muster/contrib/testkit/memnet"
 )
 
-// startOlder starts an agent that presents itself like one of level 3.
-func startOlder(t *testing.T, cfg Config, seed *Pool) *Pool {
-	p := newPool(t, cfg)
-	p.self.Announces = false
-	if err := p.Start(); err != nil {
-		t.Fatal(err)
-	}
-	join(t, p, seed)
-	return p
-}
-
 func three(network *memoryNet) []Config {
 	return []Config{network.agent("s1", server, defaultTiming), network.agent("c1", defaultTiming), network.agent("c2", defaultTiming)}
 }
@@ -31,19 +20,13 @@ func TestReach(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		dead, noUDP bool
-		older       bool
 	}{
 		{name: "alive"}, {name: "dead", dead: true}, {name: "alive without UDP", noUDP: true}, {name: "dead without UDP", dead: true, noUDP: true},
-		{name: "an older release", older: true}, {name: "an older release without UDP", older: true, noUDP: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 				pools := form(t, three(network)...)
 				name, target := "c2", pools[2]
-				if tc.older {
-					name, target = "old", startOlder(t, network.agent("old", defaultTiming), pools[0])
-					awaitStatus(t, pools[1], name, Alive)
-				}
 				if network.mute.Store(tc.noUDP); tc.dead {
 					stop(t, target)
 				}
@@ -127,37 +110,6 @@ func TestReachAddressOfAnother(t *testing.T) {
 	})
 }
 
-// All members learn of a verdict at once. The second memberlist is used only while older releases need it.
-func TestDeclareFailed(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		t.Run(fmt.Sprint("older release ", older), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
-				pools := form(t, three(network)...)
-				others := []*Pool{pools[0], pools[1]}
-				if older {
-					others = append(others, startOlder(t, network.agent("old", defaultTiming), pools[0]))
-				}
-				stop(t, pools[2])
-				began := time.Now()
-				pools[0].DeclareFailed("c2", byName(pools[0])["c2"].Run)
-				for _, p := range others {
-					awaitStatus(t, p, "c2", Failed)
-					if declared := byName(p)["c2"].Declared; declared == older {
-						t.Errorf("%s got a failure message: %v", p.cfg.Name, declared)
-					}
-				}
-				if took := time.Since(began); took > time.Second/2 {
-					t.Errorf("all knew after %v", took)
-				}
-				join(t, start(t, network.agent("c2", defaultTiming, func(c *Config) { c.Bind = pools[2].Addr() })), pools[0])
-				for _, p := range others {
-					awaitStatus(t, p, "c2", Alive)
-				}
-			})
-		})
-	}
-}
-
 // A live member refutes its failure, also if the message does not reach it.
 func TestWrongFailureIsRefuted(t *testing.T) {
 	for _, hears := range []bool{true, false} {
@@ -211,4 +163,30 @@ func recordFailures(pools []*Pool) func() []string {
 		work.Wait()
 		return failed
 	}
+}
+
+// All members learn of a verdict at once.
+func TestDeclareFailed(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, three(network)...)
+		others := pools[:2]
+		stop(t, pools[2])
+
+		began := time.Now()
+		pools[0].DeclareFailed("c2", byName(pools[0])["c2"].Run)
+		for _, p := range others {
+			awaitStatus(t, p, "c2", Failed)
+			if !byName(p)["c2"].Declared {
+				t.Errorf("%s got no failure message", p.cfg.Name)
+			}
+		}
+		if took := time.Since(began); took > time.Second/2 {
+			t.Errorf("all knew after %v", took)
+		}
+
+		join(t, start(t, network.agent("c2", defaultTiming, func(c *Config) { c.Bind = pools[2].Addr() })), pools[0])
+		for _, p := range others {
+			awaitStatus(t, p, "c2", Alive)
+		}
+	})
 }

@@ -41,9 +41,6 @@ func (c *tokenClock) pass(ctx context.Context) outcome {
 		changes: []<-chan struct{}{snap.ACLChanged(), snap.LineageChanged()},
 		gap:     minPassInterval,
 	}
-	if snap.Require(command.ACLs) != nil {
-		return out
-	}
 
 	secret := c.initial()
 	clock := c.now.read()

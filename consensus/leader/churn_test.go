@@ -35,7 +35,6 @@ func churn(t *testing.T, names int) {
 	const wave = 500
 	synctest.Test(t, func(t *testing.T) {
 		self := member(t, "n1 server", time.Now())
-		self.Announces = true
 		var (
 			mu      sync.Mutex
 			members = []gossip.Member{self}

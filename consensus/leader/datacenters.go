@@ -76,9 +76,7 @@ func (n *datacenterSync) pass(ctx context.Context) outcome {
 	if round := n.lastRound.Load(); round != nil {
 		n.lineages.pollRound = *round
 	}
-	if snap.Require(command.Federation) == nil {
-		out.err = n.commit(ctx, was, n.desired(was, members))
-	}
+	out.err = n.commit(ctx, was, n.desired(was, members))
 	if out.err == nil { // a burst of these changes must not cut the backoff short
 		out.changes = append(out.changes, membersChanged, index.Changed)
 	}

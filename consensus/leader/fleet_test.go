@@ -2,8 +2,6 @@ package leader
 
 import (
 	"fmt"
-	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,29 +12,25 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
-	"muster/consensus/rpc"
 )
 
 // fleet is a set of servers, with a state and a raft configuration that follow the leader's plans.
 type fleet struct {
-	t         *testing.T
-	dir       string
-	expect    int
-	level     int // the newest that the servers know
-	state     *state.State
-	members   []gossip.Member
-	servers   []consensus.Server
-	recorders map[string]*ArrivalRecorder // by node ID
-	leader    *Leader
+	t       *testing.T
+	expect  int
+	state   *state.State
+	members []gossip.Member
+	servers []consensus.Server
+	leader  *Leader
 }
 
-// newFleet returns a cluster at a level. least is its min_quorum.
-func newFleet(t *testing.T, level, founders, expect int, least uint) *fleet {
-	f := &fleet{t: t, dir: t.TempDir(), expect: expect, level: level, state: state.New(), recorders: map[string]*ArrivalRecorder{}}
+// newFleet returns a cluster. least is its min_quorum.
+func newFleet(t *testing.T, founders, expect int, least uint) *fleet {
+	f := &fleet{t: t, expect: expect, state: state.New()}
 
 	autopilot := catalog.DefaultAutopilot()
 	autopilot.MinQuorum = least
-	f.apply(&command.SetLevel{Level: level, Lineage: catalog.Lineage{1}}, &command.SetAutopilot{Config: autopilot})
+	f.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}, &command.SetAutopilot{Config: autopilot})
 
 	for n := range founders {
 		f.start(fmt.Sprint("s", n+1))
@@ -76,7 +70,7 @@ func (f *fleet) voters() string {
 }
 
 // run takes steps: +4 starts or restarts s4, -4 kills it, and <4 makes it leave. "elect" changes the leader, "cleanup"
-// switches cleanup_dead_servers, "upgrade" lets the level rise, and a duration lets the leader work.
+// switches cleanup_dead_servers, and a duration lets the leader work.
 func (f *fleet) run(steps string) {
 	for step := range strings.FieldsSeq(steps) {
 		f.take(step)
@@ -85,11 +79,10 @@ func (f *fleet) run(steps string) {
 
 func (f *fleet) Servers() []consensus.Server { return slices.Clone(f.servers) }
 
-// start runs a server, with the file of its last run.
+// start runs a server.
 func (f *fleet) start(name string) {
 	m := member(f.t, name+" server", time.Now())
 	f.members = append(slices.DeleteFunc(f.members, func(o gossip.Member) bool { return o.Name == name }), m)
-	f.recorders[m.ID] = NewArrivalRecorder(m.ID, filepath.Join(f.dir, name), f.Servers, slog.New(slog.DiscardHandler))
 }
 
 func (f *fleet) setStatus(name string, is gossip.Status) {
@@ -104,23 +97,15 @@ func (f *fleet) elect() {
 
 // pass polls the servers, and carries out one plan.
 func (f *fleet) pass() {
-	for i, m := range f.members {
-		f.members[i].Level = f.level
-
-		k := ServerHealth{Healthy: m.Status == gossip.Alive, Since: m.Since}
-		if k.Healthy {
-			k.ServerStatus = rpc.ServerStatus{Arrival: f.recorders[m.ID].Update()}
-		}
-		f.leader.health.last[m.ID] = k
+	for _, m := range f.members {
+		f.leader.health.last[m.ID] = ServerHealth{Healthy: m.Status == gossip.Alive, Since: m.Since}
 	}
 	f.leader.cfg = Config{Datacenter: "dc1", Expect: f.expect, Raft: fixedServers{servers: f.Servers()}, Cluster: fixedMembers(f.members)}
 	s := f.leader.observe(f.members, f.state.Snapshot(), time.Now())
 
 	var d plan
-	s.planLevel(&d, catalog.Lineage{1})
 	s.planRaft(&d)
 
-	f.apply(d.commands...)
 	if len(d.remove) > 1 {
 		f.t.Errorf("one pass removes %q", d.remove)
 	}
@@ -147,8 +132,6 @@ func (f *fleet) take(step string) {
 		autopilot := f.autopilot()
 		autopilot.CleanupDeadServers = !autopilot.CleanupDeadServers
 		f.apply(&command.SetAutopilot{Config: autopilot})
-	case step == "upgrade":
-		f.level = catalog.Level
 	case step[0] == '+':
 		f.start(name)
 	case step[0] == '-':

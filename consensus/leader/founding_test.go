@@ -21,7 +21,6 @@ func knownServers(t *testing.T, text string) (known []gossip.Member) {
 	for server := range strings.SplitSeq(text, ", ") {
 		words := strings.Fields(server)
 		m := member(t, words[0]+" server", time.Now())
-		m.Level = catalog.Level
 		m.Tags = map[string]string{}
 
 		for _, word := range words[1:] {
@@ -30,8 +29,6 @@ func knownServers(t *testing.T, text string) (known []gossip.Member) {
 				m.Status = gossip.Status(word)
 			case "remembered":
 				m.Remembered = true
-			case "old":
-				m.Level = catalog.LevelFounding - 1
 			case "data":
 				m.Tags[TagState] = "1"
 			case "dev":
@@ -65,8 +62,6 @@ func TestWhoFounds(t *testing.T) {
 		{"nor do other numbers", "s1 3, s2, s3 5", "too few"},
 		{"nor -dev servers", "s1 3, s2, s3 dev", "too few"},
 		{"the lowest number that is reached wins", "s1 3, s2 3, s3 3, s4 2, s5 2", "id-s4: s4, s5."},
-		{"an older release fills no seats", "s2 3, s1 3 old, s3 old", "id-s2: s2, s1, s3."},
-		{"but founds among equal numbers", "s2 3, s1 3 old, s3 3", "id-s1: s2, s1, s3."},
 		{"a cluster runs", "s1 3, s2, s3, s4 data", "a cluster exists at s4"},
 		{"a server with data has failed", "s1 3, s2, s3, s4 data failed", "the data of a cluster may still be at s4"},
 		{"or has left", "s1 3, s2, s3, s4 data left", "the data of a cluster may still be at s4"},

@@ -26,18 +26,17 @@ func TestForeignServerStaysOutOfRaft(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
-		name, lineage, peers string
-		added                bool
+		name, lineage string
+		added         bool
 	}{
-		{"empty", "", "", true},
-		{"missed a restore", "aa000000.1234", "", true},
-		{"same history", "bb000000.1234", "", true},
-		{"another cluster", "cc000000.1234", "", false},
-		{"a cluster of one that does not know its history yet", "?", "id-s4", false},
-		{"removed from this cluster before it had a history", "?", "id-s1 id-s4", true},
+		{"empty", "", true},
+		{"missed a restore", "aa000000.1234", true},
+		{"same history", "bb000000.1234", true},
+		{"another cluster", "cc000000.1234", false},
+		{"data of the first release, which has no history", "?", false},
 	} {
 		m := member(t, "s4 server", time.Now())
-		m.Level, m.Tags = catalog.Level, map[string]string{TagLineage: tc.lineage, TagPeers: tc.peers}
+		m.Tags = map[string]string{TagLineage: tc.lineage}
 		s := &clusterState{datacenter: "dc1", self: "id-s1", servers: []consensus.Server{{ID: "id-s1", Address: "1", Voter: true}}, catalog: state.Snapshot(), members: []gossip.Member{m}, now: time.Now()}
 		var d plan
 		s.planRaft(&d)

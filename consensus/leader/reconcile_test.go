@@ -25,7 +25,7 @@ import (
 // after @.
 func member(t testing.TB, words string, now time.Time) gossip.Member {
 	t.Helper()
-	m := gossip.Member{Status: gossip.Alive, Datacenter: "dc1", Build: "1", Since: now.Add(-time.Hour)}
+	m := gossip.Member{Status: gossip.Alive, Datacenter: "dc1", Build: "1", Level: catalog.Level, Since: now.Add(-time.Hour)}
 	address := ""
 	for i, w := range strings.Fields(words) {
 		w, at, moved := strings.Cut(w, "@")
@@ -58,8 +58,6 @@ func member(t testing.TB, words string, now time.Time) gossip.Member {
 			m.Tags = map[string]string{TagNoServer: "1"}
 		case w == "synced":
 			m.Tags = map[string]string{TagSynced: "1"}
-		case w == "new":
-			m.Announces = true
 		case w == "services", w == "waiting", w == "outdated", w == "yields": // these describe the node in the catalog
 		case w == "dc2":
 			m.Datacenter = w
@@ -132,22 +130,16 @@ func TestDecide(t *testing.T) {
 		{name: "and then it passes", members: append(three, "c4 synced"), nodes: append(three, "c4 services waiting"), raft: raft3, want: []string{"register c4 passing"}},
 		{name: "it may say so before anybody looks", members: append(three, "c4 synced"), nodes: append(three, "c4 failed services"), raft: raft3, want: []string{"register c4 passing"}},
 		{name: "or die again meanwhile", members: append(three, "c4 failed"), nodes: append(three, "c4 services waiting"), raft: raft3, want: []string{"register c4 critical"}},
-		{name: "a current release needs a lease too", enrolled: "c4", members: append(three, "c4 synced new"), nodes: append(three, "c4 failed services"), raft: raft3, verdicts: unleased,
+		{name: "it needs a lease too", enrolled: "c4", members: append(three, "c4 synced"), nodes: append(three, "c4 failed services"), raft: raft3, verdicts: unleased,
 			want: []string{"register c4 back"}},
-		{name: "unless an older server may feed it", members: append(three, "c4 synced new"), nodes: append(three, "c4 failed services"), raft: raft3, verdicts: unleased,
-			want: []string{"register c4 passing"}},
-		{name: "one that reaches no server may have old rows", members: append(three, "c4 lost"), nodes: append(three, "c4 services"), raft: raft3, verdicts: notReporting,
-			want: []string{"register c4 outdated"}},
-		{name: "which is better than none", members: append(three, "c4 lost"), nodes: append(three, "c4 failed services"), raft: raft3, verdicts: notReporting,
-			want: []string{"register c4 outdated"}},
-		{name: "a current release announces its failures", members: append(three, "c4 lost new"), nodes: append(three, "c4 services"), raft: raft3, verdicts: notReporting,
+		{name: "one that reaches no server announces its failures", members: append(three, "c4 lost"), nodes: append(three, "c4 services"), raft: raft3, verdicts: notReporting,
 			want: []string{"register c4 announces"}},
-		{name: "and yields its roles when it loses a lock", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new outdated"), raft: raft3, verdicts: notReporting,
-			lostLock: "c4", want: []string{"unmark", "register c4 yields"}},
-		{name: "or when it had failed", members: append(three, "c4 lost new"), nodes: append(three, "c4 services failed"), raft: raft3, verdicts: notReporting,
+		{name: "and yields its roles when it loses a lock", members: append(three, "c4 lost"), nodes: append(three, "c4 services outdated"), raft: raft3, verdicts: notReporting,
+			lostLock: "c4", want: []string{"register c4 yields"}},
+		{name: "or when it had failed", members: append(three, "c4 lost"), nodes: append(three, "c4 services failed"), raft: raft3, verdicts: notReporting,
 			want: []string{"register c4 yields"}},
-		{name: "also under a new leader", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new yields"), raft: raft3, verdicts: notReporting},
-		{name: "until it reports", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new yields"), raft: raft3, want: []string{"register c4 passing"}},
+		{name: "also under a new leader", members: append(three, "c4 lost"), nodes: append(three, "c4 services yields"), raft: raft3, verdicts: notReporting},
+		{name: "until it reports", members: append(three, "c4 lost"), nodes: append(three, "c4 services yields"), raft: raft3, want: []string{"register c4 passing"}},
 		{name: "gossip alone fails no node", members: append(three, "c4 failed"), nodes: append(three, "c4"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Alive}}},
 		{name: "and revives none", members: append(three, "c4 synced"), nodes: append(three, "c4 failed"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Failed}}},
 		{name: "without a verdict nothing changes", members: append(three, "c4 failed", "c5"), nodes: append(three, "c4"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {}, "c5": {}}},
@@ -248,6 +240,7 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 			t.Fatal(err)
 		}
 	}
+	apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
 	for _, words := range tc.nodes {
 		if name, rest, ok := strings.Cut(words, " external"); ok {
 			r := &command.Register{Node: catalog.Node{Name: name, Address: "192.0.2.1"}}
@@ -278,10 +271,8 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 			apply(failure(state.Snapshot().Node(m.Name)))
 		}
 	}
-	apply(&command.SetLineage{Lineage: catalog.Lineage{1}})
 	if tc.enrolled != "" {
 		m := member(t, tc.enrolled, now)
-		apply(&command.SetLevel{Level: catalog.LevelEnrolment, Lineage: catalog.Lineage{1}})
 		apply(&command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1}})
 		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: m.Name, Node: m.Name, Role: enrolment.Client, Enrolled: m.Since}, nil, enrolment.RandomID)})
 	}
@@ -295,7 +286,6 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 	s.initial = s.autopilot
 	for _, words := range tc.members {
 		m := member(t, words, now)
-		m.Level = s.catalog.Level()
 		s.members, s.verdicts[m.Name] = append(s.members, m), liveness.Verdict{State: liveness.Alive, Leased: true}
 		if m.Status == gossip.Failed {
 			s.verdicts[m.Name] = liveness.Verdict{State: liveness.Failed}
@@ -323,7 +313,7 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 
 // words describes a plan.
 func (d *plan) words() []string {
-	out := slices.Repeat([]string{"unmark"}, len(d.unmark))
+	var out []string
 	for _, c := range d.commands {
 		switch c := c.(type) {
 		case *command.Register:
@@ -332,7 +322,7 @@ func (d *plan) words() []string {
 				continue
 			}
 			how := map[catalog.Condition]string{
-				health.Alive: "passing", health.Dead: "critical", health.Unsynced: "back", health.Unheard: "outdated", health.Announcing: "announces", health.LostLock: "yields",
+				health.Alive: "passing", health.Dead: "critical", health.Unsynced: "back", health.Announcing: "announces", health.LostLock: "yields",
 			}[c.Checks[0].Condition]
 			out = append(out, fmt.Sprintf("register %s %s", c.Node.Name, how))
 		case *command.Deregister:
@@ -472,17 +462,5 @@ func TestNewAddressKeepsMetaAndLocality(t *testing.T) {
 	rows.ApplyAll([]state.LogEntry{{Index: 3, Command: &command.Batch{Commands: d.commands}}})
 	if is := rows.Snapshot().Node("c4"); is.Address != "10.0.0.9" || is.Meta["rack"] != "r1" || !is.Locality.Equal(was.Locality) {
 		t.Errorf("the node is %+v", is)
-	}
-}
-
-// From level 5 on, the zone serial follows each condition by itself.
-func TestLostLockNeedsOneEntry(t *testing.T) {
-	m := member(t, "c4 lost new", time.Now())
-	rows := state.New()
-	rows.ApplyAll([]state.LogEntry{{Index: 1, Command: &command.SetLevel{Level: catalog.LevelHealth}}, {Index: 2, Command: registration(&m, "dc1", "", health.Announcing, nil)}})
-	s := &clusterState{catalog: rows.Snapshot(), verdicts: map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}, lostLock: map[string]bool{"c4": true}}
-	var d plan
-	if s.planRows(&d, &m); !slices.Equal(d.words(), []string{"register c4 yields"}) {
-		t.Errorf("the plan is %q", d.words())
 	}
 }

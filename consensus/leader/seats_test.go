@@ -43,7 +43,7 @@ func TestDeadVotersBeyondTheSizeGo(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := newFleet(t, catalog.Level, cmp.Or(tc.founders, 3), tc.expect, tc.least)
+				f := newFleet(t, cmp.Or(tc.founders, 3), tc.expect, tc.least)
 				f.run(tc.steps)
 
 				if got := f.voters(); got != tc.want {

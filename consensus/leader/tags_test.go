@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -99,9 +98,7 @@ func TestWhenARivalGetsATag(t *testing.T) {
 		"the rival comes after it": "b dead, a dead, 1m, s claims, 0.3s, s holds",
 		"a blocked port":           "b claims, a announcing, 1m, a announces, 4.9s, a holds, 1s, b holds",
 	} {
-		for _, level := range []int{catalog.LevelRoles, catalog.LevelBreaks} {
-			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) { playRoles(t, level, roleStart+script) })
-		}
+		t.Run(name, func(t *testing.T) { playRoles(t, roleStart+script) })
 	}
 }
 
@@ -116,11 +113,11 @@ func TestWhenARivalGetsTheTagOfABrokenClaim(t *testing.T) {
 		"the host dies too":      "b claims, a crashes, 2s, a dead, 2.9s, b waits, 0.4s, b holds",
 		"it broke in an absence": "b claims, a announcing, 1m, a crashes, a alive, 14s, b waits, 2s, b holds",
 	} {
-		t.Run(name, func(t *testing.T) { playRoles(t, catalog.LevelBreaks, roleStart+script) })
+		t.Run(name, func(t *testing.T) { playRoles(t, roleStart+script) })
 	}
 
 	t.Run("it broke without a leader", func(t *testing.T) {
-		playRoles(t, catalog.LevelBreaks, "a alive, b alive, a claims, b claims, elect, a crashed-earlier, 14s, b waits, 2s, b holds")
+		playRoles(t, "a alive, b alive, a claims, b claims, elect, a crashed-earlier, 14s, b waits, 2s, b holds")
 	})
 }
 
@@ -128,11 +125,11 @@ func TestWhenARivalGetsTheTagOfABrokenClaim(t *testing.T) {
 const roleStart = "elect, s serves, s alive, a alive, b alive, a claims, b resigns, 1s, "
 
 // playRoles takes the steps of a script. The leader's clock runs from the step "elect" on.
-func playRoles(t *testing.T, level int, script string) {
+func playRoles(t *testing.T, script string) {
 	synctest.Test(t, func(t *testing.T) {
 		s := state.New()
 		c := &roleCluster{state: s, overlay: state.NewOverlay(s), silent: map[string]time.Time{}}
-		if _, err := c.Apply(t.Context(), &command.SetLevel{Level: level}); err != nil {
+		if _, err := c.Apply(t.Context(), &command.SetLevel{Level: catalog.Level}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -147,7 +144,7 @@ func playRoles(t *testing.T, level int, script string) {
 				c.play(t, step)
 				continue
 			}
-			t.Cleanup(background(t.Context(), clock.run))
+			go clock.run(t.Context())
 			synctest.Wait()
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -157,6 +158,15 @@ func (c *returningCluster) Reach(ctx context.Context, name string) bool {
 	return wait.Sleep(ctx, max(2*step, time.Until(c.back))) == nil
 }
 
+func (c *returningCluster) AskWitness(ctx context.Context, _, name string, _ bool) (reached, reported bool) {
+	if n, _ := strconv.Atoi(strings.TrimPrefix(name, "host")); n >= c.living {
+		return false, wait.Sleep(ctx, 4*step) == nil
+	}
+
+	reached = c.Reach(ctx, name)
+	return reached, reached
+}
+
 func (c *returningCluster) Leases(ctx context.Context, _ Member, _ uint64) (Leases, error) {
 	err := wait.Sleep(ctx, 40*ms)
 
@@ -167,7 +177,7 @@ func (c *returningCluster) Leases(ctx context.Context, _ Member, _ uint64) (Leas
 
 	var holders []Holder
 	for n := range leased {
-		holders = append(holders, holderWithoutAddress(fmt.Sprint("host", n)))
+		holders = append(holders, HolderOf(fmt.Sprint("host", n), netip.Addr{}.String()))
 	}
 	slices.Sort(holders)
 

@@ -94,8 +94,7 @@ func (n notice) has(f fact) bool {
 	return found
 }
 
-// commitIndex returns the index of the last change to a node's instances and checks. It includes the writes of servers,
-// because receivers of older releases take those for the agent's.
+// commitIndex returns the index of the last change to a node's instances and checks. It includes the writes of servers.
 func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 	for _, i := range snap.InstancesOn(node) {
 		index = max(index, i.ModifyIndex)

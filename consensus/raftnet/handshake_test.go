@@ -8,17 +8,21 @@ import (
 	"testing"
 )
 
+// helloFor returns a hello with an empty handshake.
+func helloFor(id string) string { return "\xa2" + string([]byte{byte(len(id))}) + id + "\x00\x02{}" }
+
 func TestReadHello(t *testing.T) {
 	long := strings.Repeat("i", MaxIDLength)
 	for _, tc := range []struct {
 		name, sent, id string
 		err            error
 	}{
-		{"an id", string(encodeHelloV1("me")) + "rest", "me", nil},
-		{"the longest", string(encodeHelloV1(long)), long, nil},
+		{"an id", helloFor("me") + "rest", "me", nil},
+		{"the longest", helloFor(long), long, nil},
 		{"nothing", "", "", io.EOF},
-		{"cut short", "\xa1\x03me", "", io.ErrUnexpectedEOF},
-		{"no length", "\xa1", "", io.EOF},
+		{"cut short", "\xa2\x03me", "", io.ErrUnexpectedEOF},
+		{"no length", "\xa2", "", io.EOF},
+		{"the hello of the first release", "\xa1\x02me", "", errNoHello},
 		{"something else", "\x16\x03\x01", "", errNoHello},
 	} {
 		if id, err := readHello(strings.NewReader(tc.sent)); id.to != tc.id || !errors.Is(err, tc.err) {
@@ -37,7 +41,7 @@ func TestHelloWireFormat(t *testing.T) {
 	fields := `"ID":"a","History":` + string(ancestry) + `,"Last":1,"Commit":2,"Term":3,"Leader":true,"CommitTerm":4,"Leads":true`
 	sized := func(text string) string { return string([]byte{byte(len(text) >> 8), byte(len(text))}) + text }
 
-	got, err := hello{to: "b", handshake: &own, queryOnly: true}.encode()
+	got, err := hello{to: "b", handshake: own, queryOnly: true}.encode()
 	if want := "\xa2\x01b" + sized(`{`+fields+`,"Ask":true}`); err != nil || string(got) != want {
 		t.Errorf("hello is %q, %v; want %q", got, err, want)
 	}

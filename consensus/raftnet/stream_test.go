@@ -13,13 +13,14 @@ import (
 
 // pipePort is a Port made of pipes whose far ends the test holds.
 type pipePort struct {
-	in     chan net.Conn
-	dialed chan net.Conn
-	closed chan struct{}
+	in      chan net.Conn
+	greeted chan string   // the ID in the hello of each dialed connection
+	dialed  chan net.Conn // its far end, after the reply to the hello
+	closed  chan struct{}
 }
 
 func newPipePort() *pipePort {
-	return &pipePort{make(chan net.Conn), make(chan net.Conn, 8), make(chan struct{})}
+	return &pipePort{make(chan net.Conn), make(chan string, 8), make(chan net.Conn, 8), make(chan struct{})}
 }
 
 func (p *pipePort) Accept() (net.Conn, error) {
@@ -34,7 +35,12 @@ func (p *pipePort) Addr() net.Addr { return advertisedAddr("pipes") }
 func (p *pipePort) Close() error   { close(p.closed); return nil }
 func (p *pipePort) Dial(string, time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
-	p.dialed <- far
+	go func() {
+		g, _ := readHello(far)
+		p.greeted <- g.to
+		io.WriteString(far, "\xa2\x00\x02{}")
+		p.dialed <- far
+	}()
 	return near, nil
 }
 
@@ -42,19 +48,19 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 	for _, tc := range []struct {
 		name, send, passes, refused string
 	}{
-		{"for this member", "\xa1\x02me\x00rest", "\x00rest", ""},
-		{"for another", "\xa1\x03you\x00rest", "", `it is meant for server "you", this is me`},
-		{"for nobody", "\xa1\x00\x00rest", "", `it is meant for server "", this is me`},
+		{"for this member", helloFor("me") + "\x00rest", "\x00rest", ""},
+		{"for another", helloFor("you") + "\x00rest", "", `it is meant for server "you", this is me`},
+		{"for nobody", helloFor("") + "\x00rest", "", `it is meant for server "", this is me`},
 		{"raft without a hello", "\x00rest", "", "it does not speak raft"},
 		{"http", "GET / HTTP/1.1\r\n\r\n", "", "it does not speak raft"},
-		{"half a hello", "\xa1\x02m", "", ""},
+		{"half a hello", "\xa2\x02m", "", ""},
 		{"silence", "", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				transport, refused := newPipePort(), ""
 				s := NewStream(StreamConfig{
-					Port: transport, ID: "me", Address: "a:1", Handshaker: legacyHandshaker{},
+					Port: transport, ID: "me", Address: "a:1", Handshaker: anyPeer{},
 					OnRefused: func(_ net.Addr, reason string) { refused += reason },
 				})
 				near, far := net.Pipe()
@@ -63,6 +69,7 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				go io.Copy(io.Discard, far) // the reply to the hello
 				if tc.send != "" {
 					go far.Write([]byte(tc.send))
 				}
@@ -87,9 +94,9 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 
 func TestStreamDisconnectAndReconnect(t *testing.T) {
 	transport := newPipePort()
-	s := NewStream(StreamConfig{Port: transport, Address: "a:1", Locate: func(string) string { return "" }, Handshaker: legacyHandshaker{}})
+	s := NewStream(StreamConfig{Port: transport, Address: "a:1", Locate: func(string) string { return "" }, Handshaker: anyPeer{}})
 	dead := func(c net.Conn) bool { _, err := c.Read(make([]byte, 1)); return err == io.EOF }
-	if _, err := s.Dial("b@b:1", 0); err != nil {
+	if _, err := s.Dial("b@b:1", time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	first := <-transport.dialed
@@ -97,7 +104,7 @@ func TestStreamDisconnectAndReconnect(t *testing.T) {
 	if !dead(first) {
 		t.Error("a connection outlives Disconnect")
 	}
-	if _, err := s.Dial("b@b:1", 0); !errors.Is(err, ErrDisconnected) {
+	if _, err := s.Dial("b@b:1", time.Minute); !errors.Is(err, ErrDisconnected) {
 		t.Errorf("Dial: %v", err)
 	}
 	near, far := net.Pipe()
@@ -111,7 +118,7 @@ func TestStreamDisconnectAndReconnect(t *testing.T) {
 	near, far = net.Pipe()
 	transport.in <- near
 	in := <-accepted
-	if c, err := s.Dial("b@b:1", 0); err != nil || in == nil {
+	if c, err := s.Dial("b@b:1", time.Minute); err != nil || in == nil {
 		t.Errorf("after Reconnect, Dial: %v, Accept: %v", err, in)
 	} else {
 		c.Close()
@@ -137,33 +144,27 @@ func TestStreamDisconnectAndReconnect(t *testing.T) {
 
 // Raft's targets include the server ID, and Locate overrides their address.
 func TestStreamFindsMembers(t *testing.T) {
-	for _, tc := range []struct{ name, target, located, dialed, says string }{
-		{"at raft's address", "b@b:1", "", "b:1", "\xa1\x01bhi"},
-		{"where it moved to", "b@b:1", "c:1", "c:1", "\xa1\x01bhi"},
-		{"an id of any kind", "x@y@[::1]:1", "", "[::1]:1", "\xa1\x03x@yhi"},
-		{"listed nowhere, and found", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "c:1", "c:1", "\xa1\x01bhi"},
+	for _, tc := range []struct{ name, target, located, dialed, id string }{
+		{"at raft's address", "b@b:1", "", "b:1", "b"},
+		{"where it moved to", "b@b:1", "c:1", "c:1", "b"},
+		{"an id of any kind", "x@y@[::1]:1", "", "[::1]:1", "x@y"},
+		{"listed nowhere, and found", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "c:1", "c:1", "b"},
 		{"listed nowhere", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "", "", ""},
 		{"no id", "b:1", "", "", ""},
 	} {
 		transport, dialed := newPipePort(), ""
-		s := NewStream(StreamConfig{Port: dialRecorder{transport, &dialed}, Locate: func(string) string { return tc.located }, Handshaker: legacyHandshaker{}})
-		c, err := s.Dial(raft.ServerAddress(tc.target), 0)
+		s := NewStream(StreamConfig{Port: dialRecorder{transport, &dialed}, Locate: func(string) string { return tc.located }, Handshaker: anyPeer{}})
+		c, err := s.Dial(raft.ServerAddress(tc.target), time.Minute)
 		if (err == nil) != (tc.dialed != "") || dialed != tc.dialed {
 			t.Errorf("%s: dialed %q, %v", tc.name, dialed, err)
 		}
 		if err != nil {
 			continue
 		}
-		heard := make(chan string)
-		go func() { b, _ := io.ReadAll(<-transport.dialed); heard <- string(b) }()
-		for _, word := range []string{"h", "i"} {
-			if n, err := io.WriteString(c, word); n != 1 || err != nil {
-				t.Errorf("%s: wrote %d, %v", tc.name, n, err)
-			}
-		}
+
 		c.Close()
-		if got := <-heard; got != tc.says {
-			t.Errorf("%s: reported %q, want %q", tc.name, got, tc.says)
+		if got := <-transport.greeted; got != tc.id {
+			t.Errorf("%s: the hello is for %q, want %q", tc.name, got, tc.id)
 		}
 	}
 }
@@ -179,10 +180,8 @@ func (d dialRecorder) Dial(addr string, timeout time.Duration) (net.Conn, error)
 	return d.pipePort.Dial(addr, timeout)
 }
 
-// legacyHandshaker behaves like a release without handshakes.
-type legacyHandshaker struct{}
+// anyPeer accepts every handshake.
+type anyPeer struct{}
 
-func (legacyHandshaker) Supported(string) bool               { return false }
-func (legacyHandshaker) Local() Handshake                    { return Handshake{} }
-func (legacyHandshaker) Verify(Handshake) (Handshake, error) { return Handshake{}, nil }
-func (legacyHandshaker) CheckLegacyPeer() error              { return nil }
+func (anyPeer) Local() Handshake                    { return Handshake{} }
+func (anyPeer) Verify(Handshake) (Handshake, error) { return Handshake{}, nil }

@@ -30,8 +30,7 @@ type Access interface {
 const (
 	// tokenHeader carries the token, as in the HTTP API.
 	tokenHeader = "X-Consul-Token"
-	// modeHeader carries the server's [acl.Mode] in the response to a feed request, even a refusal. Older servers do
-	// not send it.
+	// modeHeader carries the server's [acl.Mode] in the response to a feed request, even a refusal.
 	modeHeader = "Muster-Acl"
 	// nodeParam names the node that a feed is for.
 	nodeParam = "node"
@@ -257,7 +256,7 @@ func readsEverything(_ Access, _ *http.Request, who acl.Caller) error {
 	return who.Require(acl.ACL, acl.Write, "")
 }
 
-// writesSomeNode requires write permission on any node, because released agents do not name theirs.
+// writesSomeNode requires write permission on any node, because agents do not name theirs in these requests.
 func writesSomeNode(_ Access, _ *http.Request, who acl.Caller) error {
 	return who.RequireAny(acl.Node, acl.Write)
 }

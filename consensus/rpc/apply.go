@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -117,7 +116,7 @@ func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *wri
 		return command.Result{}, effectFinal, fmt.Errorf("%s answered a batch of %d commands with %d outcomes", addr, w.parts, len(res.Batch))
 	}
 	if r.Effect == effectFinal {
-		f.shown.note(r.Index, cmp.Or(r.Leader, addr)) // up to level 6, a leader does not name itself
+		f.shown.note(r.Index, r.Leader)
 		f.local.catchUp(ctx, f.neededIndex(r))
 	}
 	return res, r.Effect, err

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -283,37 +281,6 @@ func TestShortCallsCarryNothingLong(t *testing.T) {
 			t.Errorf("the result of %s is short: %v", verb, got)
 		}
 	}
-}
-
-// A server up to level 5 answers 404 for short calls. The client uses HTTP, and asks again after a while.
-func TestServerWithoutShortCalls(t *testing.T) {
-	withClient(t, "until its upgrade", func(t *testing.T, s *clientScene) {
-		ln, err := s.net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		var asked atomic.Int64
-		old := &http.Server{Protocols: s.leader.server.http.Protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == pathCalls && asked.Add(1) == 1 {
-				http.NotFound(w, r)
-				return
-			}
-			s.leader.server.ServeHTTP(w, r)
-		})}
-		go old.Serve(ln)
-		defer old.Close()
-		s.f = s.agent(nil, func(cfg *ForwarderConfig) {
-			cfg.Dial = func(ctx context.Context, dc, addr string) (net.Conn, error) {
-				return s.dial(ctx, dc, strings.Replace(addr, s.leader.addr, ln.Addr().String(), 1))
-			}
-		})
-		s.proxy = s.f.ProxyForClient()
-		s.write()
-		s.expect("GET /v1/kv/k", "own, with k", 0)
-		time.Sleep(upgradeRetry)
-		synctest.Wait()
-		s.expect("GET /v1/kv/k", "leader, short, with k", 0)
-	})
 }
 
 func TestOnlyAServerWaitsForTheCommitOfAKey(t *testing.T) {

@@ -3,8 +3,6 @@ package rpc
 import (
 	"context"
 	"errors"
-	"net"
-	"net/http"
 	"net/netip"
 	"strings"
 	"testing"
@@ -68,26 +66,6 @@ func TestUpdateWithUnknownOutcome(t *testing.T) {
 	_, err := c.agent(nil).Message(testwait.Context(t), Message{Client: client, Wire: []byte("update"), Update: true})
 	if !errors.Is(err, command.ErrOutcomeUnknown) || calls != 2 {
 		t.Errorf("%d calls, %v", calls, err)
-	}
-}
-
-func TestMessageToOldServer(t *testing.T) {
-	t.Parallel()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := NewServer(ServerConfig{Listener: ln, API: http.NotFoundHandler()})
-	old.http.Handler = http.HandlerFunc(old.api) // it knows no path under /rpc/
-	old.Start()
-	defer old.Close()
-	c := newCluster(t, 1)
-	f := c.agent(nil, fixedLeader(ln.Addr().String()), func(cfg *ForwarderConfig) { cfg.Servers = func() []string { return []string{ln.Addr().String()} } })
-	for _, update := range []bool{true, false} {
-		_, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("m"), Update: update})
-		if !errors.Is(err, ErrOldServer) || catalog.CodeOf(err) != catalog.Unavailable {
-			t.Errorf("update %v: %v", update, err)
-		}
 	}
 }
 

@@ -211,8 +211,7 @@ func (b *cancelOnClose) Close() error {
 }
 
 // A server that cannot reach another datacenter asks a peer, which is a server of its own datacenter. The peer contacts
-// only that datacenter, so there is at most one extra hop. Servers of level 0 ignore these headers. They serve such a
-// request like any other, and do not ask a peer either.
+// only that datacenter, so there is at most one extra hop.
 const (
 	// viaPeerHeader marks a request that a peer could not deliver to its datacenter.
 	viaPeerHeader = "X-Muster-Around"

@@ -158,11 +158,13 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	}
 	fd.body = resp.Body
 	c.reportACLMode(resp)
-	switch resp.StatusCode {
-	case http.StatusOK:
-	case http.StatusSwitchingProtocols:
-		fd.acks, _ = resp.Body.(io.Writer)
+	switch {
+	case resp.StatusCode == http.StatusSwitchingProtocols && resp.Header.Get(pullHeader) != "":
+		fd.acks = resp.Body.(io.Writer)                          // net/http promises this for the status 101
 		context.AfterFunc(ctx, func() { _ = resp.Body.Close() }) // after an upgrade the transport no longer closes the connection
+	case resp.StatusCode < http.StatusMultipleChoices:
+		resp.Body.Close()
+		return nil, view.ErrOldServer
 	default:
 		err = responseError(resp)
 		resp.Body.Close()
@@ -176,19 +178,16 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 		resp.Body.Close()
 		return nil, errSlow
 	}
-	if fd.acks != nil && resp.Header.Get(pullHeader) != "" {
-		fd.puller = &puller{queued: make(chan uint64, 1)}
-		go fd.puller.run(ctx, fd)
-	}
+	fd.puller = &puller{queued: make(chan uint64, 1)}
+	go fd.puller.run(ctx, fd)
 	fd.startRebalancing(ctx, c.f, dc)
 	return fd, nil
 }
 
-// reportACLMode passes on the ACL mode that a server announces, before any row of its feed is read. A feed from an
-// older server means that ACLs are off.
+// reportACLMode passes on the ACL mode that a server announces, before any row of its feed is read.
 func (c *feedClient) reportACLMode(resp *http.Response) {
 	text := resp.Header.Get(modeHeader)
-	if c.f.cfg.Announced != nil && (text != "" || resp.StatusCode < http.StatusBadRequest) {
+	if c.f.cfg.Announced != nil && text != "" {
 		c.f.cfg.Announced(acl.ParseMode(text))
 	}
 }
@@ -196,9 +195,9 @@ func (c *feedClient) reportACLMode(resp *http.Response) {
 // feed is the follower's end of an open feed.
 type feed struct {
 	body      io.ReadCloser
-	acks      io.Writer  // nil if the server expects no acks
+	acks      io.Writer
 	writing   sync.Mutex // held while acks is written to
-	puller    *puller    // nil if the server takes no pulls
+	puller    *puller
 	server    string
 	viaPeer   bool // a remote datacenter's feed that comes through a peer
 	end       func()
@@ -231,9 +230,6 @@ var heartbeatAck = []byte{1}
 
 // Write sends one whole message to the server.
 func (fd *feed) Write(p []byte) (int, error) {
-	if fd.acks == nil {
-		return 0, errors.ErrUnsupported
-	}
 	fd.writing.Lock()
 	defer fd.writing.Unlock()
 	return fd.acks.Write(p)
@@ -380,18 +376,20 @@ func (fd *feed) moveToDirect(ctx context.Context, f *Forwarder, dc string) bool 
 	return false
 }
 
+// peekIndex is where a Peek asks its feed to start. It is beyond all changes, so that no rows are sent.
+const peekIndex = math.MaxInt64
+
 // peekTimeout limits one Peek.
 const peekTimeout = 2 * time.Second
 
 // Greeting is a server's description of its catalog.
 type Greeting = view.Greeting
 
-// Peek asks a server of another datacenter which catalog it holds. It reads the start of an empty feed, so servers of
-// level 0 answer too.
+// Peek asks a server of another datacenter which catalog it holds. It reads the start of an empty feed.
 func (f *Forwarder) Peek(ctx context.Context, dc, addr string) (Greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(math.MaxInt64, 10)}} // beyond all changes, so that no rows are sent
+	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(peekIndex, 10)}}
 	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathFeed, params: params})
 	if err != nil {
 		return Greeting{}, err

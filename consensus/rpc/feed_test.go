@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -266,18 +267,6 @@ func TestLease(t *testing.T) {
 	})
 }
 
-// Followers of releases that do not acknowledge heartbeats get a plain response.
-func TestFollowerWithoutAcks(t *testing.T) {
-	resp, err := http.Get("http://" + newCluster(t, 1).nodes[0].addr + pathFeed + "?since=0&dc=dc1&acl=1&member=old")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Upgrade") != "" {
-		t.Errorf("%s, %v", resp.Status, resp.Header)
-	}
-}
-
 // A feed contains the tokens of the local datacenter, without their secrets.
 func TestFeedHasACL(t *testing.T) {
 	c := newCluster(t, 1)
@@ -367,19 +356,6 @@ func TestReturnedFollower(t *testing.T) {
 	}
 }
 
-// A follower of an older release gets a feed without an upgrade.
-func TestFollowerThatCannotReply(t *testing.T) {
-	c := newCluster(t, 1)
-	resp, err := http.Get("http://" + c.nodes[0].addr + pathFeed + "?since=0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if _, err := view.Greet(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("%s: %v", resp.Status, err)
-	}
-}
-
 // A follower that gives up before its dials do still learns where they hang, also beside a server that is down.
 func TestFeedNamesWhatHangs(t *testing.T) {
 	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
@@ -406,4 +382,49 @@ func TestFeedNamesWhatHangs(t *testing.T) {
 			t.Error("a bad network counts as a rejection")
 		}
 	})
+}
+
+func TestFollowersThatAreTooOld(t *testing.T) {
+	server := newCluster(t, 1).nodes[0].addr
+
+	for _, c := range []struct {
+		name, query string
+		pulls       bool
+		want        int
+	}{
+		{"a client at the lowest level", fmt.Sprint("since=0&acl=", catalog.MinLevel), true, http.StatusSwitchingProtocols},
+		{"a client below it", fmt.Sprint("since=0&acl=", catalog.MinLevel-1), true, http.StatusBadRequest},
+		{"a server of another datacenter", "since=0", true, http.StatusSwitchingProtocols},
+		{"an agent that neither names a level nor pulls", "since=0", false, http.StatusBadRequest},
+		{"a peek", fmt.Sprint("since=", uint64(peekIndex)), false, http.StatusOK},
+	} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+server+pathFeed+"?"+c.query, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.pulls {
+			req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {feedProtocol}, pullHeader: {"1"}}
+		}
+
+		resp, err := http.DefaultTransport.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if resp.StatusCode != c.want {
+			t.Errorf("%s: got %s, want %d", c.name, resp.Status, c.want)
+		}
+	}
+}
+
+func TestFeedOfAServerThatIsTooOld(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // it does not switch protocols
+	defer old.Close()
+
+	f := newCluster(t, 1).agent(nil, func(cfg *ForwarderConfig) {
+		cfg.Servers = func() []string { return []string{old.Listener.Addr().String()} }
+	})
+	if _, err := f.Feed(t.Context(), "", 0, false); !errors.Is(err, view.ErrOldServer) {
+		t.Errorf("got %v, want %v", err, view.ErrOldServer)
+	}
 }

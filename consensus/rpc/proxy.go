@@ -70,9 +70,6 @@ func (f *Forwarder) newProxy(by http.RoundTripper, lost string) http.Handler {
 		BufferPool: &f.buffers,
 		ModifyResponse: func(resp *http.Response) error {
 			f.countProxied(resp.StatusCode)
-			if resp.StatusCode == http.StatusServiceUnavailable { // older servers send this during an upgrade
-				resp.StatusCode = catalog.Unavailable.HTTPStatus()
-			}
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) { f.proxyError(w, r, err, lost) },

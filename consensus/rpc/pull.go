@@ -42,7 +42,7 @@ func (c *feedClient) localServer() string {
 // pull asks the server of the local feed for everything up to an index. It never blocks.
 func (c *feedClient) pull(index uint64) {
 	fd := c.local()
-	if fd == nil || fd.puller == nil {
+	if fd == nil {
 		return
 	}
 	p := fd.puller

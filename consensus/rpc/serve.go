@@ -131,7 +131,7 @@ func (s *Server) index(q *request) reply {
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}
 
-// primaryParam turns the mode default into [catalog.WithPrimary]. Older servers ignore it, but refuse an unknown mode.
+// primaryParam turns the mode default into [catalog.WithPrimary].
 const primaryParam = "primary"
 
 // indexParams returns the parameters that ask for the index of a mode.
@@ -192,9 +192,6 @@ func (s *Server) apply(q *request) reply {
 	q.ctx = command.WithAuthor(q.ctx, s.authorOf(q, c))
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
-	}
-	if err := command.RequireLevel(c, s.cfg.State.Snapshot().Level()); err != nil {
-		return refuse(err)
 	}
 	if s.cfg.Access != nil { // checked on the leader, which has the newest tokens and rows
 		if _, is := command.Parts(c)[0].(*command.SetPreparedQuery); is {

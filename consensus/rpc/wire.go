@@ -28,7 +28,7 @@ const (
 // extra hop.
 const relayParam = "relay"
 
-// clientHeader marks the requests of a client agent, which waits only for reply.Needed. Older clients do not send it.
+// clientHeader marks the requests of a client agent, which waits only for reply.Needed.
 const clientHeader = "Muster-Client"
 
 // waitHeader carries the caller's remaining timeout in milliseconds. A deadline would not work, because clocks differ.
@@ -60,10 +60,10 @@ type reply struct {
 	Effect  effect          `json:"Fate,omitempty"` // the key is that of the first release
 	Leader  string          `json:",omitempty"`     // "" if none is known
 	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
-	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index; older servers do not send it
-	// Needed replaces Index for a client, whose copy has no keys. Older servers send it only for reads, or never.
+	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index
+	// Needed replaces Index for a client, whose copy has no keys.
 	Needed uint64 `json:",omitempty"`
-	// ACLIndex is that of the last change of ACLs, for a secondary datacenter. Older servers do not send it.
+	// ACLIndex is that of the last change of ACLs, for a secondary datacenter.
 	ACLIndex uint64          `json:",omitempty"`
 	Peers    []string        `json:",omitempty"`
 	Status   *ServerStatus   `json:"Standing,omitempty"`

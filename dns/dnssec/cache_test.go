@@ -2,7 +2,6 @@ package dnssec
 
 import (
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,31 +72,6 @@ func TestSignatureCache(t *testing.T) {
 			t.Error("a signature of another key is used")
 		}
 	})
-}
-
-func TestLearn(t *testing.T) {
-	k := newKeys(t)
-	set := records(t, "web.consul. 0 IN A 10.0.0.1", "web.consul. 0 IN A 10.0.0.2")
-	sigs, err := k.Sign(set, "consul.", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	forged := records(t, "web.consul. 0 IN A 10.0.0.3")
-	for _, c := range []struct {
-		what  string
-		reply []dns.RR
-		want  bool
-	}{
-		{"a signed set", slices.Concat(set, sigs), true},
-		{"a set with a record too many", slices.Concat(set, forged, sigs), false},
-		{"a set without signature", set, false},
-	} {
-		b := NewSignatureCache(1)
-		b.Learn(k, &dns.Msg{Answer: c.reply}, time.Now())
-		if got := b.Lookup(k, Set{Records: set, Zone: "consul."}, time.Now()) != nil; got != c.want {
-			t.Errorf("%s: kept %v, want %v", c.what, got, c.want)
-		}
-	}
 }
 
 // Invented names must not use up the signing budget of services.

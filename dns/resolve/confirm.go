@@ -83,15 +83,14 @@ type variant func(*Signer)
 // seesOtherStandings is an agent that notices earlier or later that a datacenter is lost.
 func seesOtherStandings(s *Signer) { s.Resolver.anyDatacenter = true }
 
-// runsOlderRelease also stands for an agent that answers with a stand-by because it may not read the others, and
-// for one that answers a reverse name with services because it may not read the node.
-func runsOlderRelease(s *Signer) {
+// readsPartOfTheCatalog is an agent that answers with a stand-by because it may not read the other instances, or that
+// answers a reverse name with services because it may not read the node.
+func readsPartOfTheCatalog(s *Signer) {
 	s.Resolver.withStandBys = true
-	s.Resolver.onlyHealthyServers = true
 	s.Resolver.servicesBesideNodes = true
 }
 
-// keepsLate is an agent of an older release, or one with a stale copy.
+// keepsLate is an agent with a stale copy.
 func keepsLate(s *Signer) { s.Resolver.withLate = true }
 
 func answersOnlyPassing(s *Signer) { s.Resolver.cfg.OnlyPassing = true }
@@ -123,7 +122,7 @@ func (s *Signer) otherAgents(qtype uint16, claimed dns.RR) iter.Seq[*Signer] {
 	plain.cfg.PreferReachable = false // the other agent may reach a host that this server does not
 	plain.cfg.PreferLocal, plain.cfg.SortByRTT, plain.cfg.OnlyPassing, plain.cfg.TranslateWAN = false, false, false, false
 
-	variants := []variant{seesOtherStandings, runsOlderRelease, keepsLate, answersOnlyPassing, translatesWAN}
+	variants := []variant{seesOtherStandings, readsPartOfTheCatalog, keepsLate, answersOnlyPassing, translatesWAN}
 	if txt, is := claimed.(*dns.TXT); is {
 		plain.metaKeys = []string{"*"}
 		variants = append(variants, publishesMetaOf(txt))

@@ -81,15 +81,12 @@ type Resolver struct {
 	maxAge    time.Duration
 	maxAgeOf  map[string]time.Duration // overrides maxAge for other datacenters, by lower-case name
 	metaKeys  []string
-	// withStandBys gives address answers the instances of all priorities, as older releases do.
+	// withStandBys gives address answers the instances of all priorities.
 	withStandBys bool
-	// withLate leaves late instances in the answers, as older releases do.
+	// withLate leaves late instances in the answers.
 	withLate bool
-	// servicesBesideNodes gives the reverse name of a node's address the services at that address too, as older
-	// releases do.
+	// servicesBesideNodes gives the reverse name of a node's address the services at that address too.
 	servicesBesideNodes bool
-	// onlyHealthyServers leaves a zone without NS records if no server is healthy, as older releases do.
-	onlyHealthyServers bool
 	// unlimited ignores the address limits of instances.
 	unlimited bool
 	// anyDatacenter gives a name for several datacenters the instances of them all, whatever their standing.

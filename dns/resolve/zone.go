@@ -175,9 +175,6 @@ func (l *lookup) apex(qtype uint16) (a Answer) {
 func (l *lookup) servers(tally *Tally) []candidate {
 	entries := l.snap.Servers()
 	best := health.ServerDown
-	if l.onlyHealthyServers {
-		best = health.ServerHealthy
-	}
 	for i := range entries {
 		if e := &entries[i]; len(instanceAddresses(e, l.name).all()) > 0 {
 			best = min(best, health.RankServer(e.Checks))

@@ -169,9 +169,12 @@ func (s *Server) checkReady(set *zones) error {
 	if !s.Ready() {
 		return errors.New("the catalog is being loaded")
 	}
-	zone, _ := s.State.Snapshot().Zone()
-	if zone == nil {
-		return errors.New("some server runs an older version of muster: upgrade all of them")
+
+	// The data of an old release has a serial for the zone as that release has shown it. The first leader changes both.
+	snap := s.State.Snapshot()
+	zone, _ := snap.Zone()
+	if zone == nil || snap.Level() < catalog.MinLevel {
+		return errors.New("the cluster has had no leader since it was founded or upgraded")
 	}
 	if keys := set.settings.Differing(zone.Settings); len(keys) > 0 {
 		return errors.New("its settings differ from those of the leader, so its copy would too: give all servers the same " + strings.Join(keys, ", "))

@@ -19,7 +19,7 @@ import (
 const modeFile = "acl-mode"
 
 // modeMark starts the file of a client with ACLs. Such a client trusts no other: an earlier release stopped updating the
-// file once the client had ACLs. A client without them writes no mark, so that an earlier release can read its file.
+// file once the client had ACLs. A client without them writes no mark.
 const modeMark = "servers: "
 
 // strictest stands in for the servers' mode while that is unknown.

@@ -18,12 +18,11 @@ type fakeNode struct {
 	loaded, caughtUp bool
 }
 
-func (n fakeNode) Snapshot() *state.Snapshot    { return state.New().Snapshot() }
-func (n fakeNode) Ready() bool                  { return n.loaded }
-func (n fakeNode) CaughtUp() bool               { return n.caughtUp }
-func (n fakeNode) Age() time.Duration           { return n.age }
-func (n fakeNode) NameOf(string) string         { return "" }
-func (n fakeNode) RunsOlderRelease(string) bool { return false }
+func (n fakeNode) Snapshot() *state.Snapshot { return state.New().Snapshot() }
+func (n fakeNode) Ready() bool               { return n.loaded }
+func (n fakeNode) CaughtUp() bool            { return n.caughtUp }
+func (n fakeNode) Age() time.Duration        { return n.age }
+func (n fakeNode) NameOf(string) string      { return "" }
 
 // The down policy decides once a client's catalog is too old, or while it has none.
 func TestDownPolicy(t *testing.T) {

@@ -138,6 +138,7 @@ func (a *Agent) newView(cfg *config.Config, dc string) (*view.View, error) {
 	}
 	return view.New(view.Config{
 		File: file, Datacenter: dc, // no maximum age: DNS decides what is too stale
+		Local: catalog.EqualFold(dc, cfg.Datacenter),
 		Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
 			return a.forwarder.Feed(ctx, dc, since, copied)
 		},

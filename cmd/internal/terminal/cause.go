@@ -14,7 +14,7 @@ var (
 )
 
 const (
-	// An agent starts the output of a flaky check with flakyHeader and a line break. That line is meant for 0.5.0.
+	// An agent starts the output of a flaky check with flakyHeader and a line break.
 	flakyHeader = "relapse: it fails some of its probes. The last error:"
 	flaky       = "flaky: it fails some of its probes"
 	lastFailure = "flaky, last failure: "

@@ -32,10 +32,9 @@ func DNSSECCommand(c *console.Console) *cli.Command {
 
 func (s *commandSet) dnssecEnableCommand() *cli.Command {
 	return &cli.Command{
-		Name:  "enable",
-		Usage: "make a key and sign the zones",
-		Description: "Clients that do not ask for signatures see no change. Resolvers validate once they have a trust anchor, which `muster dnssec ds` prints.\n" +
-			"Upgrade all client agents first: older ones answer without signatures.",
+		Name:        "enable",
+		Usage:       "make a key and sign the zones",
+		Description: "Clients that do not ask for signatures see no change. Resolvers validate once they have a trust anchor, which `muster dnssec ds` prints.",
 		Flags: console.AgentFlags(
 			&cli.DurationFlag{Name: "hold-down", Usage: "resolvers that follow RFC 5011 trust a new key after `TIME`", Value: zonekeys.DefaultHoldDown},
 			forceSigningFlag(), console.DatacenterFlag(),

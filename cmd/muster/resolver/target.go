@@ -207,9 +207,6 @@ func (s *commandSet) trustAnchors(c *cli.Context, t *hostdns.Target) error {
 	ctx, cancel := context.WithTimeout(c.Context, anchorsTimeout)
 	defer cancel()
 	status, err := agent.DNSSEC(ctx, client.Query{Stale: true})
-	if client.IsNotFound(err) {
-		return nil // older servers do not support DNSSEC
-	}
 	if err != nil {
 		return err
 	}

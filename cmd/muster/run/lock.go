@@ -170,7 +170,7 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 		case !l.held(pairs):
 			return true
 		case at == index:
-			_ = wait.Sleep(ctx, 200*time.Millisecond) // up to release 0.2.0, a stopping agent answers immediately
+			_ = wait.Sleep(ctx, 200*time.Millisecond) // reads that return at once must not become a busy loop
 			fallthrough
 		default:
 			failed, index = 0, at

@@ -76,47 +76,18 @@ func TestReadyForAnInstance(t *testing.T) {
 }
 
 func TestReadyWaitsForANewProbe(t *testing.T) {
-	for _, c := range []struct{ name, age, pending string }{
-		{"no probe yet", "", "a"},
-		{"it began before the command", "5.1s", "a"},
-		{"it began after the command", "4.9s", ""},
+	for _, c := range []struct{ name, instance, interval, age, pending string }{
+		{"no probe yet", "web", "10s", "", "a"},
+		{"it began before the command", "web", "10s", "5.1s", "a"},
+		{"it began after the command", "web", "10s", "4.9s", ""},
+		{"slower than the wait", "web", "1h", "5.1s", ""},
+		{"a TTL check", "web", "", "", ""},
+		{"another instance", "web-2", "10s", "5.1s", ""},
 	} {
-		watch := newProbeWatch(time.Minute, t.Errorf)
-		checks := []api.CheckStanding{{CheckID: "a", ServiceID: "web", Interval: "10s", LastProbe: &api.LastProbe{Age: c.age}}}
+		watch := &probeWatch{began: time.Now(), limit: time.Minute}
+		checks := []api.CheckStanding{{CheckID: "a", ServiceID: c.instance, Interval: c.interval, LastProbe: &api.LastProbe{Age: c.age}}}
 		if got := watch.pending("web", checks, watch.began.Add(5*time.Second)); got != c.pending {
 			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.pending)
-		}
-	}
-}
-
-func TestReadyWithAnOlderAgent(t *testing.T) {
-	soon, later := new(time.Unix(10, 0)), new(time.Unix(20, 0))
-
-	for _, c := range []struct {
-		name, instance, interval, was string
-		before, after                 *time.Time // when the next probe is due
-		pending                       string
-	}{
-		{"the former program's result", "web-1", "10s", "passing", soon, soon, "a"},
-		{"a regular probe", "web-1", "10s", "passing", soon, later, ""},
-		{"an extra probe ends a failure", "web-1", "10s", "critical", soon, soon, ""},
-		{"an initial status", "web-1", "10s", "passing", nil, nil, "a"},
-		{"the first probe", "web-1", "10s", "passing", nil, soon, ""},
-		{"slower than the wait", "web-1", "1h", "passing", soon, soon, ""},
-		{"a TTL check", "web-1", "", "passing", soon, soon, ""},
-		{"another instance", "web-2", "10s", "passing", soon, soon, ""},
-	} {
-		warnings := 0
-		watch := newProbeWatch(time.Minute, func(string, ...any) { warnings++ })
-		checks := []api.CheckStanding{{CheckID: "a", ServiceID: c.instance, Interval: c.interval, Status: c.was, Next: c.before}}
-		watch.pending("web-1", checks, time.Now())
-
-		checks[0].Status, checks[0].Next = "passing", c.after
-		if got := watch.pending("web-1", checks, time.Now()); got != c.pending {
-			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.pending)
-		}
-		if probed := c.instance == "web-1" && c.interval != ""; probed != (warnings == 1) {
-			t.Errorf("%s: %d warnings, want one for a probed check", c.name, warnings)
 		}
 	}
 }

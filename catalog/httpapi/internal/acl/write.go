@@ -97,7 +97,7 @@ var errRemoteBootstrap = catalog.Errorf(catalog.Denied, "Permission denied: a bo
 
 // bootstrap creates the first management token, on the leader, for whoever asks first.
 func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
-	// Servers of earlier releases do forward a bootstrap, so the receiver checks too.
+	// The receiver checks too, because it cannot rely on the agents of another datacenter.
 	if !r.IsLocalDatacenter(r.Query.Get("dc")) || r.FromRemoteDatacenter() {
 		return endpoint.Response{}, errRemoteBootstrap
 	}

@@ -134,7 +134,7 @@ func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 }
 
 // agentReload reloads the configuration and responds with a summary of the changes, and a line for each warning.
-// Mistakes get a line each only with ?lines, because the commands up to 0.6.0 show only the first line of an error.
+// Mistakes get a line each only with ?lines, because other errors of the API have one line.
 func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
 	changed, err := h.Agent.Reload(r.Context())
 	if err != nil && r.Has("lines") && catalog.CodeOf(err) == catalog.Invalid {

@@ -21,7 +21,7 @@ import (
 const (
 	// hopHeader carries the last hop of a forwarded request.
 	hopHeader = "X-Muster-Passed"
-	// successorHeader marks a request that a former leader has forwarded. Older servers ignore it, and forward no such request.
+	// successorHeader marks a request that a former leader has forwarded.
 	successorHeader = "X-Muster-To-Successor"
 	// behindHeader tells the agent that forwarded a read to try the next server.
 	behindHeader = "X-Muster-Behind"

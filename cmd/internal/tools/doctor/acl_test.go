@@ -79,8 +79,6 @@ func TestAgentTokenWithoutNodeWrite(t *testing.T) {
 		{"a server", findings(stats.Values{}), keepsDNS},
 		{"a client with a certificate", findings(stats.Values{"view": {"needs_token": "false"}, "tls": {}}), keepsDNS},
 		{"a client with only a CA", findings(stats.Values{"view": {"needs_token": "true"}, "tls": {}}), losesDNS},
-		{"a client of 0.5.0 with TLS", findings(stats.Values{"view": {"connected": "true"}, "tls": {}}), keepsDNS},
-		{"a client of 0.5.0 without TLS", findings(stats.Values{"view": {"connected": "true"}}), losesDNS},
 	} {
 		v.check(t)
 	}

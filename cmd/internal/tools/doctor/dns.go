@@ -196,7 +196,7 @@ func isOnlyNameserver(host *hostdns.Host, s settings) bool {
 }
 
 // recursorsInUse asks the agent where it forwards the root, and why a file or a host name gives it no address. known is
-// false if the agent does not say: it is down, is of an older release, or has no such recursors.
+// false if the agent does not say: it is down, or has no such recursors.
 func recursorsInUse(ctx context.Context, c *agentInfo) (all, missing []string, known bool) {
 	if c.self == nil {
 		return nil, nil, false
@@ -302,9 +302,6 @@ func checkDNSSEC(ctx context.Context, c *agentInfo) (out []Finding) {
 
 func checkZoneKeys(ctx context.Context, c *agentInfo) []Finding {
 	status, err := c.Agent.DNSSEC(ctx, client.Query{Stale: true})
-	if client.IsNotFound(err) {
-		return nil // older servers do not support DNSSEC
-	}
 	if err != nil {
 		return skip("not known: %v", err)
 	}

@@ -27,7 +27,6 @@ func TestEvaluateEncryption(t *testing.T) {
 	for _, v := range []findingsCase{
 		{"plain", of("off", "", "off"), ""},
 		{"encrypted", of("required", "", "required"), ""},
-		{"old release", of("accepted", "", "off"), left + "(step 1 of 3): there is an older release on s2"},
 		{"without a key", of("accepted", "off", "off"), left + "(step 1 of 3): there is no key on s2, s3"},
 		{"keys for all", of("accepted", "accepted", "sent"), left + "(step 2 of 3): plain text is sent by s1, s2"},
 		{"all encrypt", of("sent", "required"), left + "(step 3 of 3): plain text is accepted by s1"},

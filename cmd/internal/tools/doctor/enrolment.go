@@ -64,7 +64,7 @@ func enrolmentStep(m api.AgentMember) int {
 	switch {
 	case m.Tags[enroll.Tag] == "":
 		return notEnrolled
-	case m.Tags["tls"] == "": // older releases do not name their step, but they show this one
+	case m.Tags["tls"] == "":
 		return stepAccepts
 	case m.Tags[enroll.StepTag] != "":
 		return stepSends

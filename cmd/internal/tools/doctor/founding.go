@@ -70,7 +70,7 @@ func (f foundingFacts) evaluate() []Finding {
 			none+"bootstrap_expect is %d, and this agent knows %s (%s)", f.numbers[0], terminal.Count(len(f.empty), "server"), shortList(f.empty))
 	}
 
-	return fail("make sure that they reach each other on port 8300. Up to muster 0.3.0, each of them needs bootstrap_expect",
+	return fail("make sure that they reach each other on port 8300",
 		none+"enough servers have met (%s), but they have not agreed", shortList(f.empty))
 }
 

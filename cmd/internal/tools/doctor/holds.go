@@ -18,7 +18,7 @@ func checkHolds(ctx context.Context, c *agentInfo) []Finding {
 		return nil
 	}
 	holds, err := c.Agent.Holds(ctx, client.Query{Stale: true})
-	if err != nil && !client.IsNotFound(err) { // older agents have no holds
+	if err != nil {
 		return warn("`muster maint -holds` asks again", "the servers do not list the holds: %v", err)
 	}
 	return evaluateHolds(holds)

@@ -32,7 +32,7 @@ func checkInvitations(ctx context.Context, c *agentInfo) []Finding {
 	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusForbidden {
 		return nil
 	}
-	if err != nil && !client.IsNotFound(err) { // older agents have no invitations
+	if err != nil {
 		return warn("`muster invite list` asks again", "the servers do not list the invitations: %v", err)
 	}
 

@@ -149,7 +149,9 @@ func evaluateVersions(members []api.AgentMember, agent, own string) []Finding {
 		}
 	}
 	var out []Finding
-	if len(by) > 1 {
+	if old := client.TooOld(members); len(old) > 0 {
+		out = fail(catalog.TooOldRemedy, "these members run a release that is too old for %s: %s", agent, shortList(old))
+	} else if len(by) > 1 {
 		var groups []string
 		for build, names := range by {
 			slices.Sort(names)
@@ -204,7 +206,7 @@ type gossipFacts struct {
 	unreachable []error       // one for each address that did not answer
 	lag         float64       // muster_gossip_strain: from 0 (keeps up with gossip) to 7
 	alive       int           // members
-	udpAnswered bool          // the agent reports a reply over UDP; agents up to 0.3.0 never do
+	udpAnswered bool          // the agent reports a reply over UDP
 	udpReplyAge time.Duration // of the last one
 	udpSilence  time.Duration // 0 unless replies are overdue
 	starved     bool          // the agent is short of CPU

@@ -42,10 +42,10 @@ func TestEvaluateMembers(t *testing.T) {
 		{"well", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
 		{"one history", evaluateLineages([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same raft history"},
 		{"a stranger", evaluateLineages([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
-		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
+		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1")}, nil),
 			"warn alive, but without a connection to any server, so the catalog may have outdated health for their services: c1\n" +
 				"warn some agents use TLS to reach servers, these do not: c1"},
-		{"half way to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
+		{"half way to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1")}, nil),
 			"warn some agents use TLS to reach servers, these do not: c1"},
 		{"one of two failed ones answers", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", failed, "1"), member("s3", failed, "1")}, []string{"s3"}),
 			"FAIL s3: gossip fails, although an agent there answers over TCP\nwarn 1 of 3 failed: s2"},
@@ -84,6 +84,22 @@ func TestEvaluateVersions(t *testing.T) {
 		{"same", evaluateVersions(same, "1", "1"), "ok all members are 1"},
 		{"new program in place", evaluateVersions(same, "1", "2"), "warn the agent is 1, this program is 2"},
 		{"half way", evaluateVersions(append(same, member("c1", alive, "2")), "1", "1"), "warn members run different versions: 1 on s1, s2, 2 on c1"},
+	} {
+		v.check(t)
+	}
+}
+
+// Such a client says that it has no server, and the first releases do not say that they use TLS.
+func TestAMemberThatIsTooOldHasOneFinding(t *testing.T) {
+	server, old := member("s1", api.MemberAlive, "2"), member("c1", api.MemberAlive, "1")
+	server.Tags["tls"] = "1"
+	old.Tags[api.TagTooOld] = "1"
+	old.Tags["no-server"] = "1"
+	members := []api.AgentMember{server, old}
+
+	for _, v := range []findingsCase{
+		{"versions", evaluateVersions(members, "2", "2"), "FAIL these members run a release that is too old for 2: c1"},
+		{"members", evaluateMembers(members, nil), "ok 2 alive, 1 server among them"},
 	} {
 		v.check(t)
 	}
@@ -130,28 +146,26 @@ func TestEvaluateConnections(t *testing.T) {
 		none   = "no server is known"
 		away   = `member a at 10.0.0.1:8301 is of datacenter "fra1", this agent is of "dc1"`
 	)
-	ofOlderAgent := func(join, feed string, usesTLS bool) []Finding {
-		return connectionFacts{
-			join: withCode(stats.Problem{Text: join}), feed: withCode(stats.Problem{Text: feed}), usesTLS: usesTLS,
-		}.evaluate()
+	ofJoin := func(text string, code stats.Code) []Finding {
+		return connectionFacts{join: stats.Problem{Text: text, Code: code}, feed: stats.Problem{Text: none, Code: stats.Other}}.evaluate()
 	}
-	ofFeed := func(text string, code stats.Code) []Finding {
-		return connectionFacts{feed: withCode(stats.Problem{Text: text, Code: code})}.evaluate()
+	ofFeed := func(text string, code stats.Code, usesTLS bool) []Finding {
+		return connectionFacts{feed: stats.Problem{Text: text, Code: code}, usesTLS: usesTLS}.evaluate()
 	}
 
 	for _, v := range []findingsCase{
-		{"a code needs no known text", ofFeed("new words", stats.OtherServerName), "FAIL its domain or datacenter is not the one in the servers' certificates (new words)"},
-		{"a code overrules the text", ofFeed(reset, stats.Other), "warn no server sends it the catalog: " + reset},
-		{"well", ofOlderAgent("", "", false), "ok no errors between this agent and the others"},
-		{"key", ofOlderAgent(key, none, false), "FAIL it has not joined the others: the gossip keys differ (" + key + ")"},
-		{"datacenter", ofOlderAgent(dc, none, true), "FAIL its datacenter is not that of the agents in retry_join (" + dc + ")"},
-		{"domain", ofOlderAgent("", domain, true), "FAIL its domain or datacenter is not the one in the servers' certificates (" + domain + ")"},
-		{"no TLS here", ofOlderAgent("", reset, false), "FAIL the servers close its connections: it does not use TLS, and they require it (verify_incoming) (" + reset + ")"},
-		{"no TLS there", ofOlderAgent("", plain, true), "FAIL it uses TLS, and the servers do not (" + plain + ")"},
-		{"a crash", ofOlderAgent("", reset, true), "warn no server sends it the catalog: " + reset},
+		{"a code needs no known text", ofFeed("new words", stats.OtherServerName, true), "FAIL its domain or datacenter is not the one in the servers' certificates (new words)"},
+		{"a code overrules the text", ofFeed(reset, stats.Other, false), "warn no server sends it the catalog: " + reset},
+		{"well", connectionFacts{}.evaluate(), "ok no errors between this agent and the others"},
+		{"key", ofJoin(key, stats.Code(gossip.OtherKey)), "FAIL it has not joined the others: the gossip keys differ (" + key + ")"},
+		{"datacenter", ofJoin(dc, stats.OtherDatacenter), "FAIL its datacenter is not that of the agents in retry_join (" + dc + ")"},
+		{"domain", ofFeed(domain, stats.OtherServerName, true), "FAIL its domain or datacenter is not the one in the servers' certificates (" + domain + ")"},
+		{"no TLS here", ofFeed(reset, stats.CutOff, false), "FAIL the servers close its connections: it does not use TLS, and they require it (verify_incoming) (" + reset + ")"},
+		{"no TLS there", ofFeed(plain, stats.HandshakeCutOff, true), "FAIL it uses TLS, and the servers do not (" + plain + ")"},
+		{"a crash", ofFeed(reset, stats.CutOff, true), "warn no server sends it the catalog: " + reset},
 		{"left behind", evaluateWrongDatacenter(away, "", none), "FAIL its datacenter is not that of the servers it knows (" + away + ")"},
 		{"one left behind", evaluateWrongDatacenter("", away, ""), "warn an agent of another datacenter gossips with this one (" + away + ")"},
-		{"down", ofOlderAgent(down, none, false), "FAIL it has not joined the others: " + down},
+		{"down", ofJoin(down, stats.Other), "FAIL it has not joined the others: " + down},
 	} {
 		v.check(t)
 	}

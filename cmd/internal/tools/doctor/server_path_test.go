@@ -25,24 +25,16 @@ func TestEvaluateServerPath(t *testing.T) {
 	restarted := withoutFeed(stats.Unreachable, 0)
 	restarted.SetFlag(stats.FromDisk, true)
 
-	released := withoutFeed(stats.Other, time.Minute)
-	released.SetProblem(stats.FeedError, errors.New("connect to server s1: dial tcp: refused"), stats.Other)
-
-	refusedRelease := withoutFeed(stats.Other, time.Minute)
-	refusedRelease.SetProblem(stats.FeedError, errors.New("feed of s1: 403 Forbidden"), stats.Other)
-
 	for _, v := range []findingsCase{
 		{"a token without node:write", evaluateServerPath(withoutFeed(stats.TokenRefused, time.Minute)),
 			"FAIL the servers refuse the agent's token, so it gets no catalog updates and answers are 1m0s old (no feed: timeout)"},
-		{"the same at an agent of 0.5.0", evaluateServerPath(refusedRelease),
-			"FAIL the servers refuse the agent's token, so it gets no catalog updates and answers are 1m0s old (feed of s1: 403 Forbidden)"},
+		{"servers that are too old", evaluateServerPath(withoutFeed(stats.OldServer, time.Minute)),
+			"FAIL the servers are too old for the agent, so it gets no catalog updates and answers are 1m0s old (no feed: timeout)"},
 		{"no agent", evaluateServerPath(nil), ""},
 		{"a change of servers", evaluateServerPath(withoutFeed(stats.Unreachable, time.Second)), ""},
 		{"servers that answer", evaluateServerPath(withoutFeed(stats.Other, time.Minute)), ""},
 		{"a closed port", evaluateServerPath(restarted),
 			"FAIL TCP from the agent does not reach the servers, so writes fail and answers come from the copy on disk (no feed: timeout)"},
-		{"an agent of 0.3.0", evaluateServerPath(released),
-			"FAIL TCP from the agent does not reach the servers, so writes fail and answers are 1m0s old (connect to server s1: dial tcp: refused)"},
 		{"lost large packets", evaluateServerPath(withoutFeed(stats.HandshakeHangs, time.Minute)),
 			"FAIL TCP connects to the servers, but TLS hangs, so writes fail and answers are 1m0s old (no feed: timeout)"},
 	} {

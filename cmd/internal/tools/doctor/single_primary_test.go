@@ -14,7 +14,6 @@ func TestSinglePrimaryFindings(t *testing.T) {
 	}
 
 	for key, want := range map[stats.Text]string{
-		stats.SinglePrimaryInactive:  "becomes active by itself",
 		stats.SinglePrimaryGaps:      "add the key to their tag rules",
 		stats.SinglePrimarySuggested: `write "single_primary": false`,
 	} {

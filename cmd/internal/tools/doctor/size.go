@@ -10,7 +10,7 @@ import (
 // leastSize is the size of a cluster without any setting.
 const leastSize = 3
 
-// EvaluateSize warns if the servers are more or fewer than the size of their cluster. Older releases have no size.
+// EvaluateSize warns if the servers are more or fewer than the size of their cluster.
 func EvaluateSize(health *api.AutopilotHealth) []Finding {
 	const command = "`muster operator autopilot set-config -min-quorum %d`"
 

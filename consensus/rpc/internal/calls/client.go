@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// ErrDeclined means that a request has not run, and must be sent by HTTP. It is too large, or the server is busy, is
-// closing, or does not know the protocol.
+// ErrDeclined means that a request has not run, and must be sent by HTTP. It is too large, or the server is busy or
+// is closing.
 var ErrDeclined = errors.New("the request cannot be sent as a short call")
 
 // Request is a whole HTTP request.

@@ -110,6 +110,9 @@ func apiMember(m *gossip.Member) api.AgentMember {
 	if e := m.Encryption.String(); e != "" {
 		tags[api.TagEncryption] = e
 	}
+	if m.TooOld() {
+		tags[api.TagTooOld] = "1"
+	}
 	if m.Mismatch != "" {
 		tags[api.TagMismatch] = string(m.Mismatch)
 	}

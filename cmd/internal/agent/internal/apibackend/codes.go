@@ -36,6 +36,8 @@ func feedCode(err error) stats.Code {
 		return stats.OtherServerName
 	case errors.Is(err, view.ErrTokenRefused):
 		return stats.TokenRefused
+	case errors.Is(err, view.ErrOldServer):
+		return stats.OldServer
 	case rpc.IsUnreachable(err):
 		return stats.Unreachable
 	case errors.Is(err, transport.ErrHandshakeHangs):

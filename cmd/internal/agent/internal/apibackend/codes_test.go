@@ -35,6 +35,7 @@ func TestErrorCodes(t *testing.T) {
 
 		{"another domain", feedCode, inHandshake(certs.ErrOtherName), stats.OtherServerName},
 		{"a token without node:write", feedCode, view.ErrTokenRefused, stats.TokenRefused},
+		{"an old server", feedCode, view.ErrOldServer, stats.OldServer},
 		{"a closed port", feedCode, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, stats.Unreachable},
 		{"lost large packets", feedCode, inHandshake(transport.ErrHandshakeHangs), stats.HandshakeHangs},
 		{"a closed handshake", feedCode, inHandshake(io.EOF), stats.HandshakeCutOff},

@@ -33,9 +33,6 @@ func (e *Enrolment) commit(ctx context.Context, c *command.ChangeEnrolment) erro
 	if e.Enforcer == nil {
 		return errNeedsACLs
 	}
-	if err := e.Node.State.Snapshot().Require(c.Spec().Feature); err != nil {
-		return err
-	}
 	_, err := e.Replica.Apply(ctx, c)
 	return err
 }

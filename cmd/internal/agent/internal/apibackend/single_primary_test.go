@@ -1,7 +1,6 @@
 package apibackend
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -35,33 +34,6 @@ func stateAfter(t *testing.T, commands ...command.Command) *state.State {
 
 func registerOn(node string, i *catalog.Instance) command.Command {
 	return &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.1"}, Instance: i}
-}
-
-func TestInactiveKeys(t *testing.T) {
-	const inactive = `single_primary is not active yet for the instance "db": `
-	tooOld := errors.New("upgrade s1")
-
-	for name, c := range map[string]struct {
-		level    int
-		rowOn    string
-		levelErr error
-		want     string
-	}{
-		"the servers have the key":          {10, "a", nil, ""},
-		"an old server appears later":       {10, "a", tooOld, ""},
-		"the level is too low":              {9, "a", tooOld, inactive + "upgrade s1"},
-		"the level is about to rise":        {9, "a", nil, inactive + "the servers have not stored the key"},
-		"no row, and the level is too low":  {9, "b", tooOld, inactive + "upgrade s1"},
-		"no row, which why reports as such": {10, "b", nil, ""},
-	} {
-		snap := applyAll(t, &command.SetLevel{Level: c.level}, registerOn(c.rowOn, singlePrimary()))
-		own := []*catalog.Instance{singlePrimary(), {ID: "web", Name: "web"}}
-
-		got := inactiveKeys(snap, "a", own, func() error { return c.levelErr })
-		if strings.Join(got, "\n") != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
-	}
 }
 
 func TestAVacantTagPointsToForcePrimary(t *testing.T) {

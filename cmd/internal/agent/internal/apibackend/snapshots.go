@@ -47,7 +47,7 @@ func (s *Snapshotter) Restore(ctx context.Context, state io.Reader) error {
 // Spool implements httpapi.Snapshotter.
 func (s *Snapshotter) Spool() string { return datadir.Path(s.Node.Config().DataDir, SpoolDir) }
 
-// keyRestoreTimeout is how long the leader may take to raise the catalog level of a restored state.
+// keyRestoreTimeout is how long the leader may take to commit the zone keys after a restore.
 const keyRestoreTimeout = 30 * time.Second
 
 // keepZoneKeys reinstates the zone keys from before a restore, because resolvers hold them as trust anchors. It
@@ -60,7 +60,6 @@ func (s *Snapshotter) keepZoneKeys(ctx context.Context, before *zonekeys.Set) er
 		if now := s.Node.State.Snapshot().ZoneKeySet(); now != nil {
 			index = now.ModifyIndex
 		}
-		// This fails until the leader has raised the level of a state restored from an older release.
 		res, err := s.Replica.Apply(ctx, &command.SetZoneKeys{Keys: before, Index: index})
 		if err == nil && res.OK {
 			return nil

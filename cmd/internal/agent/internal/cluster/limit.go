@@ -13,7 +13,7 @@ import (
 	"muster/consensus/gossip"
 )
 
-// tagRoom is the data that a server can store, in bytes. Older servers do not publish it.
+// tagRoom is the data that a server can store, in bytes.
 const tagRoom = "room"
 
 // ownRoom returns the data that this server can store, or 0 if its memory is not known.

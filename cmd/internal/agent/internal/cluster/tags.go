@@ -99,7 +99,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, syncer *local.S
 
 // tagNoLeader is "1" on a server that is cut off from the leader. Clients try it last, and nobody else reads the tag.
 //
-// It is not [leader.TagNoServer], for which every leader, also one of 0.5.0, distrusts the agent's rows. A server that has
+// It is not [leader.TagNoServer], for which the leader distrusts the agent's rows. A server that has
 // lost only its link to the leader still commits them through a third. Its instances would lose their exclusive tags.
 const tagNoLeader = "no-leader"
 

@@ -130,10 +130,6 @@ func (a Agent) readAs(ctx context.Context, secret string, p watch.Plan, index ui
 		return nil, 0, errDownPolicy
 	}
 
-	// Servers up to 0.8.0 do not report missing rules.
-	if missing == "" && a.isLocal(p) {
-		missing, _ = a.MissingRules(secret, needsOf(p)) // the token is valid, or the read would have failed
-	}
 	if missing != "" {
 		return nil, at, &hiddenError{missing}
 	}
