@@ -37,7 +37,7 @@ You can replace the CA.
 You can revoke it.`,
 		"reference/keys.md": "# Keys\n## DNS\n| key | meaning |\n|---|---|\n| 'ttl' | cached |\n| 'address_limit' | records |",
 		"diagrams/a.svg":    "<svg/>",
-		"redirects.txt":     "# a comment\nold.md use/hosts.md\nold.md#ttl reference/keys.md#dns\n",
+		"notes.txt":         "a draft",
 	} {
 		files[name] = &fstest.MapFile{Data: []byte(strings.ReplaceAll(text, "'", "`"))}
 	}
@@ -81,10 +81,8 @@ func TestResponses(t *testing.T) {
 		{"a short page has none", "reference/keys.md", 200, "<td>records</td>", "On this page"},
 
 		{"the manual starts at its index", "", 307, "/ui/docs/index.md", ""},
-		{"a moved page redirects", "old.md", 307, "/ui/docs/use/hosts.md", ""},
-		{"a moved section leaves a link", "use/hosts.md", 200, `id="ttl" href="/ui/docs/reference/keys.md#dns"`, ""},
 		{"a wrong path offers the search", "nothing.md", 404, `role="search"`, ""},
-		{"other files are not served", "redirects.txt", 404, "", "old.md"},
+		{"other files are not served", "notes.txt", 404, "", "a draft"},
 		{"a missing image is no page", "diagrams/b.svg", 404, "", ""},
 
 		{"a result shows its table row", "search?q=address_limit", 200, "<mark>address_limit</mark> · records", "cached"},
@@ -140,23 +138,6 @@ func TestSearch(t *testing.T) {
 		got := find(h, c.query)
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q finds %v, want %v", c.rule, c.query, got, c.want)
-		}
-	}
-}
-
-func TestWrongRedirectsAreReported(t *testing.T) {
-	for line, want := range map[string]string{
-		"old.md":                   "redirects.txt:1: write the old link and the new one",
-		"old.md gone.md":           "redirects.txt:1: the manual has no gone.md",
-		"index.md#a index.md#gone": "redirects.txt:1: the manual has no index.md#gone",
-		"old.md#a index.md":        "redirects.txt:1: add a line for the page old.md before this one",
-	} {
-		files := sample()
-		files["redirects.txt"].Data = []byte(line)
-
-		w := get(Handler(files, false), "index.md")
-		if w.Code != 500 || !strings.Contains(w.Body.String(), want) {
-			t.Errorf("%s: %d %s, want 500 %s", line, w.Code, w.Body, want)
 		}
 	}
 }

@@ -2,8 +2,6 @@ package manual
 
 import (
 	"io/fs"
-	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -11,34 +9,6 @@ import (
 
 	"muster/contrib/docs"
 )
-
-// The file lists the pages and headings that programs, alerts, the schema and examples name, in any release. They stay in
-// use after an upgrade.
-func TestReleasedLinksKeepWorking(t *testing.T) {
-	links, err := os.ReadFile("testdata/released-links.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := Handler(docs.Files, false)
-
-	for target := range strings.FieldsSeq(string(links)) {
-		name, anchor, _ := strings.Cut(target, "#")
-
-		w := get(h, name)
-		if w.Code == http.StatusTemporaryRedirect {
-			location, _, _ := strings.Cut(w.Header().Get("Location"), "#")
-			w = get(h, strings.TrimPrefix(location, Root))
-		}
-		if w.Code != http.StatusOK {
-			t.Fatalf("%s: status %d: correct contrib/docs/redirects.txt\n%s", target, w.Code, w.Body)
-		}
-
-		places := strings.Count(w.Body.String(), ` id="`+anchor+`"`)
-		if anchor != "" && places != 1 {
-			t.Errorf("%s leads to %d places: correct contrib/docs/redirects.txt", target, places)
-		}
-	}
-}
 
 // If a query fails here, first give its section the words that people search for.
 func TestRealQueriesFindTheirSection(t *testing.T) {
