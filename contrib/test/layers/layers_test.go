@@ -50,7 +50,7 @@ var libraryOwners = map[string][]string{
 	"github.com/prometheus/common":        {"metrics"},
 	"github.com/quic-go/quic-go":          {"dns"},
 	"github.com/schollz/progressbar/v3":   {"cmd/muster"},
-	"go.yaml.in/yaml/v3":                  {"catalog/source/kubernetes"},
+	"go.yaml.in/yaml/v4":                  {"catalog/source/kubernetes"},
 	"github.com/urfave/cli/v2":            {"cmd/muster"},
 }
 

@@ -2,11 +2,11 @@ package manual
 
 import (
 	"html"
+	"io"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/renderer"
 )
 
 // A box can take the focus, because the keyboard could not scroll its long lines otherwise. copy.js adds the button.
@@ -16,28 +16,21 @@ const (
 	boxEnd          = "</code></pre></div>\n"
 )
 
-// exampleRenderer writes the code blocks of a page in place of goldmark's own renderer.
-type exampleRenderer struct{}
-
-// RegisterFuncs implements renderer.NodeRenderer.
-func (exampleRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindFencedCodeBlock, renderExample)
-	r.Register(ast.KindCodeBlock, renderExample)
-}
-
-func renderExample(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+// renderExample writes the code blocks of a page in place of goldmark's own renderer.
+func renderExample(w io.Writer, source []byte, n ast.Node, entering bool, _ renderer.Context) (ast.WalkStatus, error) {
 	if !entering {
 		return ast.WalkContinue, nil
 	}
 
-	text := string(n.Lines().Value(source))
-	fenced, isFenced := n.(*ast.FencedCodeBlock)
+	block := n.(*ast.CodeBlock)
+	text := block.Value.Str(source)
+	language, _ := block.Language(source)
 
 	var err error
-	if isFenced && string(fenced.Language(source)) == "console" {
-		_, err = w.WriteString(consoleHTML(splitTranscript(text)))
+	if language == "console" {
+		_, err = io.WriteString(w, consoleHTML(splitTranscript(text)))
 	} else {
-		_, err = w.WriteString(boxStart + html.EscapeString(text) + boxEnd)
+		_, err = io.WriteString(w, boxStart+html.EscapeString(text)+boxEnd)
 	}
 	return ast.WalkContinue, err
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	extast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	extast "github.com/yuin/goldmark/v2/extension/ast"
 )
 
 const glossaryPage = "reference/glossary.md"
@@ -26,7 +26,7 @@ func readGlossary(tree ast.Node, source []byte) []glossaryRow {
 		}
 
 		elsewhere := plainText(n.FirstChild().NextSibling(), source)
-		target := firstLink(n)
+		target := firstLink(n, source)
 		if elsewhere == "" || target == "" {
 			continue
 		}
@@ -39,10 +39,10 @@ func readGlossary(tree ast.Node, source []byte) []glossaryRow {
 	return rows
 }
 
-func firstLink(row ast.Node) string {
+func firstLink(row ast.Node, source []byte) string {
 	for _, n := range descendants(row) {
 		if found, is := n.(*ast.Link); is {
-			return string(found.Destination)
+			return found.Destination.Value(source)
 		}
 	}
 	return ""
