@@ -32,7 +32,7 @@ type accepted struct {
 	Deleted []string `json:",omitempty"`
 	// Strict is strict_service_files.
 	Strict bool `json:",omitempty"`
-	// Flags is the hash of the agent's flags. 0.3.0 ignores it, and saves none.
+	// Flags is the hash of the agent's flags. A record that 0.3.0 has saved has none.
 	Flags string `json:",omitempty"`
 }
 
@@ -42,7 +42,7 @@ type acceptedFile struct {
 	Text string `json:",omitempty"`
 	// SHA256 stands in for a text that is not saved. The version is then known only while the file is unchanged.
 	SHA256 []byte `json:",omitempty"`
-	// Unused are the units that the agent has not taken from this version. 0.3.0 ignores it, and takes the oldest one.
+	// Unused are the units that the agent has not taken from this version.
 	Unused []unitID `json:",omitempty"`
 }
 

@@ -87,3 +87,63 @@ func TestReleasedAcceptedFilesKeepTheirBytes(t *testing.T) {
 		})
 	}
 }
+
+// Releases up to 0.10.0 ignored some values of the wrong type, and saved the files that had them.
+func TestAcceptedFilesWithValuesThatAreRefusedNow(t *testing.T) {
+	t.Parallel()
+
+	const (
+		settings = `{"acl_datacenter": "dc1", "acl": {"enabled": "", "default_policy": "deny"}, "log_rotate_bytes": "10MB"}`
+		service  = `{"service": {"name": "api", "port": 1, "token": false}}`
+
+		rightSettings = `{"acl": {"enabled": true, "default_policy": "deny"}}`
+		rightService  = `{"service": {"name": "api", "port": 2}}`
+	)
+
+	for _, c := range []struct {
+		name string
+		now  texts
+		want string
+	}{
+		{"unchanged settings stop the agent", texts{"api.json": rightService}, "fails, then no start"},
+		{"an unchanged service stays as accepted", texts{"acl.json": rightSettings}, "api:1"},
+		{"a correction with a typo falls back", texts{"acl.json": `{"acl": {"enabeld": true}}`}, "fails, then api:1"},
+		{"corrected files apply", texts{"acl.json": rightSettings, "api.json": rightService}, "api:2"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMachine(t, texts{"acl.json": settings, "api.json": service})
+			record := acceptedOf(ReadFiles(m.Paths), false)
+			record.Flags = m.flagsHash()
+			if err := record.save(m.dataDir); err != nil {
+				t.Fatal(err)
+			}
+
+			m.put(c.now)
+			got, cfg := m.restart()
+
+			if got != c.want {
+				t.Errorf("the start gives %q, want %q", got, c.want)
+			}
+			started := cfg.Origin != nil
+			if started && (!cfg.ACL.Enabled || cfg.ACL.DefaultPolicy != "deny") {
+				t.Errorf("the agent has lost its ACLs: %+v", cfg.ACL)
+			}
+		})
+	}
+}
+
+func TestAnUnknownKeyInAcceptedFilesPreventsTheFallback(t *testing.T) {
+	t.Parallel()
+
+	m := newMachine(t, texts{"acl.json": `{"acl": {"of_a_later_release": true}}`})
+	record := acceptedOf(ReadFiles(m.Paths), false)
+	record.Flags = m.flagsHash()
+	if err := record.save(m.dataDir); err != nil {
+		t.Fatal(err)
+	}
+
+	m.put(texts{"acl.json": `{"acl": {"enabeld": true}}`})
+	if got, _ := m.restart(); got != "fails, then no start" {
+		t.Errorf("the start gives %q, although the agent cannot know what the accepted files mean", got)
+	}
+}

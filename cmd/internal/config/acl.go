@@ -40,7 +40,7 @@ func (b *builder) acl() {
 		b.warn("acl.report_only: only changes of ACLs are refused; the log and muster_acl_refusals_total show what else would be")
 	case !c.Enabled && c.DefaultPolicy == "deny" && !configured:
 		p := b.problemAt("acl.default_policy", `"deny" has no effect while ACLs are off: set acl.enabled to true, or to false if that is what you want`)
-		p.Tolerated = true // earlier releases ignored it
+		p.Tolerated = true // Consul starts with it too
 		b.problems = append(b.problems, p)
 	}
 }

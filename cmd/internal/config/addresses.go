@@ -339,7 +339,8 @@ func (b *builder) parseAddr(key, text string) (netip.Addr, error) {
 	return a.Unmap(), nil
 }
 
-// unbracket removes the brackets around an IPv6 address. It tolerates a single bracket, as earlier releases did.
+// unbracket removes the brackets around an IPv6 address. It tolerates a single bracket, because Consul accepts
+// that in retry_join and recursors.
 func (b *builder) unbracket(key, text string) string {
 	bare, opens := strings.CutPrefix(text, "[")
 	bare, closes := strings.CutSuffix(bare, "]")

@@ -3,8 +3,8 @@
 // Files and flags are decoded in order into one [Config], guided by its struct tags. A builder then applies the
 // defaults that depend on other settings or on the host, and collects every problem with its file position.
 //
-// A file that a release accepted must keep starting the agent. A new check of such a file is a warning, or a tolerated
-// problem: `muster validate` fails on it, but the agent starts and logs it.
+// A file that Consul accepts, or that follows the last release's manual, must keep starting the agent. A new check of such
+// a file is a warning, or a tolerated problem: `muster validate` fails on it, but the agent starts and logs it.
 package config
 
 import (
@@ -133,7 +133,7 @@ type Config struct {
 	// it only reports the difference.
 	WithdrawIfDataDiffers bool `key:"withdraw_if_data_differs"`
 	// MaxLevel keeps the cluster from rising above a level, so that its servers can go back. 0 leaves the limit as the
-	// servers remember it. Clients ignore it.
+	// servers remember it. Any other value is at least [catalog.MinLevel]. Clients ignore it.
 	MaxLevel int `key:"max_level" least:"0"`
 	// RPCHoldTimeout is how long a request waits for a leader before it fails. It may be 0.
 	RPCHoldTimeout time.Duration `key:"performance.rpc_hold_timeout" least:"0s" reload:"no"`

@@ -32,6 +32,8 @@ type configFile struct {
 	version fileversion.Version
 	// pipe is set for a path that can be read only once.
 	pipe bool
+	// accepted is set for a version from the data directory, with which an agent has run.
+	accepted bool
 	// onlySettings leaves out the file's services and checks.
 	onlySettings bool
 	// unused is [acceptedFile.Unused].

@@ -53,7 +53,6 @@ func (b *builder) gossip() {
 	if !g.VerifyOutgoing && g.VerifyIncoming && !b.invalid("encrypt_verify_incoming") {
 		b.problem("encrypt_verify_outgoing", "false needs encrypt_verify_incoming: false, too: agents that send plain text must accept it from each other")
 	}
-	b.completeLANTiming(&g.LAN.Timing)
 	b.timing("gossip_lan.", &g.LAN.Timing)
 	b.timing("gossip_wan.", &g.WAN.Timing)
 }
@@ -82,26 +81,8 @@ func (b *builder) timing(table string, t *gossip.Timing) {
 	if !b.given(key) {
 		key = table + "probe_interval"
 	}
-	b.problem(key, "probe_timeout, %v, is not under probe_interval, %v", t.ProbeTimeout, t.ProbeInterval)
-}
-
-// completeLANTiming handles files that set only one of probe_interval and probe_timeout, to a value that suited the
-// other's default in an earlier release. It derives the other one at the recommended ratio of 5:2.
-func (b *builder) completeLANTiming(t *gossip.Timing) {
-	const (
-		interval, timeout      = "gossip_lan.probe_interval", "gossip_lan.probe_timeout"
-		shortestDefaultTimeout = 40 * time.Millisecond // the release of state level 0
-		longestDefaultInterval = 2 * time.Second       // the release of state level 3
-	)
-	switch {
-	case t.ProbeTimeout < t.ProbeInterval:
-	case !b.given(timeout) && t.ProbeInterval > shortestDefaultTimeout:
-		t.ProbeTimeout = t.ProbeInterval * 2 / 5
-		b.warn(b.problemAt(interval, "is too short for the default of %s, so that is %v", timeout, t.ProbeTimeout).Error())
-	case !b.given(interval) && t.ProbeTimeout < longestDefaultInterval:
-		t.ProbeInterval = t.ProbeTimeout * 5 / 2
-		b.warn(b.problemAt(timeout, "is too long for the default of %s, so that is %v", interval, t.ProbeInterval).Error())
-	}
+	b.problem(key, "probe_timeout, %v, is not under probe_interval, %v: set both, with a shorter timeout than interval",
+		t.ProbeTimeout, t.ProbeInterval)
 }
 
 // join builds the join lists. start_join is treated like retry_join, because a single attempt would fail on agents that

@@ -183,7 +183,7 @@ func TestCoveredAddressesAreDropped(t *testing.T) {
 	}
 }
 
-// An address with one bracket, which earlier releases accepted, still starts.
+// An address with one bracket is a mistake, but the agent still starts.
 func TestOneBracketStillStarts(t *testing.T) {
 	cfg, _, err := loadText(t, true, `{"retry_join": ["[fd00::1"], "client_addr": "::1]", "recursors": ["[fd00::53"]}`)
 	if err != nil || !slices.Equal(cfg.Gossip.LAN.Join, []string{"fd00::1"}) || cfg.HTTPListen()[0] != "[::1]:8500" || len(cfg.Warnings) != 3 {

@@ -75,6 +75,8 @@ type refusal struct {
 	clashing     []string // the files of services whose name has a record; problems name only the record's file
 	// byStore is set if the files load, and only the store of registrations refuses them. Their settings are valid then.
 	byStore bool
+	// keepsOldLevel is set if these are the files of a server whose max_level is too low.
+	keepsOldLevel bool
 }
 
 // Error implements error.
@@ -136,6 +138,7 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 		return Config{}, &refusal{
 			problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles,
 			flags: o.flagsHash(), missingCerts: b.missingCerts, clashing: b.clashing,
+			keepsOldLevel: b.cfg.Server && b.cfg.maxLevelIsTooLow(),
 		}
 	}
 	for _, p := range tolerated {
@@ -235,6 +238,7 @@ func (b *builder) build() {
 	b.tls()
 	b.autoEncrypt()
 	b.raft()
+	b.maxLevel()
 	b.containers()
 	b.kubernetes()
 	b.snapshots()

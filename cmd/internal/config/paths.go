@@ -78,7 +78,7 @@ func (b *builder) checkSecretsHost(s *source, at string, service *catalog.Servic
 		"give the service an IP address, or let the check verify TLS", service.OwnHost())
 	problem := s.pos.Problem(at+"."+c.Type(), why)
 
-	if c.HasOnlyPath() { // 0.6.0 runs it, as it runs a whole URL with that name
+	if c.HasOnlyPath() { // it runs, as a whole URL with that name would
 		b.warn(problem.Error())
 		return
 	}

@@ -36,8 +36,9 @@ const heartbeatUnit = 600 * time.Millisecond
 
 // HeartbeatTimeouts returns how long this server waits for its leader, and the least time for which the others do.
 //
-// By default a server waits for two units, because virtual machines often freeze for up to a second. But a server of
-// 0.4.0 waits for one. A leader that relied on two would still answer reads after such servers have replaced it.
+// By default a server waits for two units, because virtual machines often freeze for up to a second. But a server
+// with a raft_multiplier of 1 waits for one. A leader that relied on two would still answer reads after such servers have
+// replaced it.
 func (r Raft) HeartbeatTimeouts() (own, least time.Duration) {
 	if r.RaftMultiplier == 0 {
 		return 2 * heartbeatUnit, heartbeatUnit

@@ -13,7 +13,7 @@ func TestHeartbeatTimeouts(t *testing.T) {
 		raft       Raft
 		own, least time.Duration
 	}{
-		{"by default, the lease allows for servers of 0.4.0", defaultRaft(), 1200 * ms, 600 * ms},
+		{"by default, the lease allows for servers with a multiplier of 1", defaultRaft(), 1200 * ms, 600 * ms},
 		{"a multiplier of 1", Raft{RaftMultiplier: 1}, 600 * ms, 600 * ms},
 		{"a multiplier of 5", Raft{RaftMultiplier: 5}, 3000 * ms, 3000 * ms},
 	} {

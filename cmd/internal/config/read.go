@@ -41,6 +41,19 @@ func (s *source) invalid(at string) bool {
 	return false
 }
 
+// tolerateWrongTypes lets an agent start although some values in the accepted version of a file do not decode.
+//
+// The release that has run with that version ignored those values, such as "log_file": false, so the agent runs as it did
+// then. Nobody can correct the saved text, and to refuse it would leave the host without a fallback. An unknown key stays
+// fatal, because a later release may have given it a meaning.
+func (s *source) tolerateWrongTypes(problems decode.Problems) {
+	for i, p := range problems {
+		if p.Key != "" && s.pos.Has(p.Key) {
+			problems[i].Tolerated = true
+		}
+	}
+}
+
 // problem returns a problem positioned at the value of a path.
 func (s *source) problem(at, message string) decode.Problem {
 	if s.pos.File() == "" {
@@ -64,7 +77,7 @@ type reader struct {
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
 	r := &reader{foreign: &foreignKeys{}, keys: keys}
 	r.opts = decode.Options{
-		File: true, Former: former, Lenient: wasForeign, Known: r.foreign.lookup, Given: r.given, Texts: texts, Shapes: &fileShapes, MaxBytes: maxConfigBytes,
+		File: true, Former: former, Known: r.foreign.lookup, Given: r.given, Texts: texts, Shapes: &fileShapes, MaxBytes: maxConfigBytes,
 		Warn: func(p decode.Problem) { r.warnings = append(r.warnings, p.Error()) },
 	}
 	return r
@@ -84,9 +97,15 @@ func (r *reader) read(files *Files) {
 			r.problems = append(r.problems, r.unreadable(f.path, f.err))
 			continue
 		}
+
+		before := len(r.problems)
 		r.decode(f.path, f.text)
+		s := r.sources[len(r.sources)-1]
+		if f.accepted {
+			s.tolerateWrongTypes(r.problems[before:])
+		}
 		if f.onlySettings {
-			r.sources[len(r.sources)-1].keys.registrations = registrations{}
+			s.keys.registrations = registrations{}
 		}
 	}
 }
@@ -97,7 +116,6 @@ func (r *reader) decode(name string, data []byte) {
 	opts.Positions = &s.pos
 	s.problems = decode.Decode(name, data, &s.keys, opts)
 	for _, p := range s.problems {
-		p.Tolerated = p.Tolerated || wasIgnored(p.Key)
 		if name == "" {
 			p = decode.Problem{Key: flagOf(p.Key), Message: p.Message}
 		}

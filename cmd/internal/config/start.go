@@ -379,7 +379,7 @@ func (s *start) filesOf(list []acceptedFile) (files []configFile, known bool) {
 			return nil, false
 		}
 
-		f := configFile{path: a.Path, text: []byte(a.Text), unused: a.Unused}
+		f := configFile{path: a.Path, text: []byte(a.Text), accepted: true, unused: a.Unused}
 		if now, exists := s.now[a.Path]; exists {
 			f.path = now.path // as the flags spell it
 		}
