@@ -106,6 +106,34 @@ func TestLockIndexRisesWithEachHolder(t *testing.T) {
 	}
 }
 
+func TestCheckAndSetDeleteNeedsTheExactIndex(t *testing.T) {
+	key := []byte("k")
+	s := newScript(t,
+		&command.SetKey{Key: key, Value: []byte("first")},
+		&command.SetKey{Key: key, Value: []byte("second")},
+	)
+	current := s.pair("k").ModifyIndex
+
+	for _, c := range []struct {
+		name    string
+		index   uint64
+		deletes bool
+	}{
+		{"the index 0", 0, false},
+		{"a lower index", current - 1, false},
+		{"a higher index", current + 1, false},
+		{"the key's own index", current, true},
+	} {
+		ok := s.do(&command.DeleteKey{Key: key, CAS: true, Index: c.index})
+		left, _ := s.state.Snapshot().Pair("k")
+		gone := left == nil
+
+		if ok != c.deletes || gone != c.deletes {
+			t.Fatalf("%s: the delete answers %t, and the key is gone: %t; want %t for both", c.name, ok, gone, c.deletes)
+		}
+	}
+}
+
 func TestRefusedSessions(t *testing.T) {
 	s := newScript(t, nodeWithChecks("n1"), session("old", nil))
 	before := persistedBytes(t, s.state)

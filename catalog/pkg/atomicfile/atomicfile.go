@@ -15,6 +15,9 @@ import (
 // tempPrefix marks muster's temporary files.
 const tempPrefix = ".tmp-muster-"
 
+// fsync is a variable only so that a test can watch it, because a missing call would show only after a power cut.
+var fsync = (*os.File).Sync
+
 // Sweep removes the temporary files that an interrupted Replace left in a directory.
 func Sweep(dir string) error {
 	entries, err := os.ReadDir(dir)
@@ -96,7 +99,7 @@ func replaceBy(path string, mode fs.FileMode, write func(*os.File) error) (err e
 			return err
 		}
 	}
-	if err := f.Sync(); err != nil {
+	if err := fsync(f); err != nil {
 		return err
 	}
 	if err := f.Close(); err != nil {
@@ -142,5 +145,5 @@ func SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(fsync(d), d.Close())
 }

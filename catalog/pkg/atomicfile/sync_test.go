@@ -1,0 +1,79 @@
+//go:build !windows
+
+package atomicfile
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+)
+
+// replaceFsync calls a function in place of fsync until the test ends.
+func replaceFsync(t *testing.T, f func(*os.File) error) {
+	original := fsync
+	fsync = f
+	t.Cleanup(func() { fsync = original })
+}
+
+// contentOf returns the text of a file, or "nothing" if it cannot be read.
+func contentOf(path string) string {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "nothing"
+	}
+	return string(data)
+}
+
+func oldFile(t *testing.T) string {
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestChangesReachTheDiskInOrder(t *testing.T) {
+	path := oldFile(t)
+
+	var synced []string
+	replaceFsync(t, func(f *os.File) error {
+		what := "the directory"
+		if f.Name() != filepath.Dir(path) {
+			what = "a file with " + contentOf(f.Name())
+		}
+		synced = append(synced, fmt.Sprintf("%s, while the path has %s", what, contentOf(path)))
+		return nil
+	})
+
+	if err := Replace(path, []byte("new")); err != nil {
+		t.Fatal(err)
+	}
+	if err := Remove(path); err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{
+		"a file with new, while the path has old",   // or a power cut could leave an empty file at the path
+		"the directory, while the path has new",     // or the old content could return
+		"the directory, while the path has nothing", // or the removed file could return
+	}
+	if !slices.Equal(synced, want) {
+		t.Errorf("synced %q, want %q", synced, want)
+	}
+}
+
+func TestAFailedFsyncKeepsTheOldFile(t *testing.T) {
+	path := oldFile(t)
+	replaceFsync(t, func(*os.File) error { return syscall.EIO })
+
+	if err := Replace(path, []byte("new")); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the error is %v, want that of fsync", err)
+	}
+	if got := contentOf(path); got != "old" {
+		t.Errorf("the path has %s, want the old content", got)
+	}
+}
