@@ -3,7 +3,7 @@
 import { access, find, follow, path, write } from "./api.js";
 import { detailsSection, indexesOf } from "./details.js";
 import { confirm, facts, h, notice, preformatted, redraw } from "./dom.js";
-import { crumbs, parent } from "./kv.js";
+import { crumbs, parent } from "./key-path.js";
 import { lockHolder } from "./lock-holder.js";
 import { may } from "./permission.js";
 import { base64Of, bytesOf, hexOf, textOf } from "./value.js";

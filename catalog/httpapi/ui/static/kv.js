@@ -4,6 +4,7 @@ import { follow, shownOf } from "./api.js";
 import { h } from "./dom.js";
 import { matches } from "./health.js";
 import { keyPage } from "./key.js";
+import { crumbs, parent } from "./key-path.js";
 import { List } from "./list.js";
 import { may } from "./permission.js";
 import { toolbar } from "./toolbar.js";
@@ -12,18 +13,6 @@ export function kvPage(app, route) {
   const key = route.parts.join("/");
   if (route.query.has("new")) return keyPage(app, key, true);
   return key === "" || key.endsWith("/") ? folderPage(app, route, key) : keyPage(app, key, false);
-}
-
-// crumbs returns links to the folders that contain a key.
-export function crumbs(app, key) {
-  const parts = key.split("/").slice(0, -1);
-  return [h("a", { href: app.key("") }, "Key/value"), parts.map((p, i) => [h("span", { class: "dim" }, " / "), h("a", { href: app.key(`${parts.slice(0, i + 1).join("/")}/`) }, p || "(empty)")]),
-    key.endsWith("/") || key === "" ? null : [h("span", { class: "dim" }, " / "), key.split("/").at(-1)]];
-}
-
-// parent returns the folder that contains a key or folder.
-export function parent(key) {
-  return key.slice(0, key.lastIndexOf("/", key.length - 2) + 1);
 }
 
 function folderPage(app, route, prefix) {
