@@ -268,7 +268,7 @@ func TestEveryAlertHasATestAndARunbookSection(t *testing.T) {
 		if !strings.Contains(tests, name+`"`) && !strings.Contains(tests, "alertname: "+name) {
 			t.Errorf("%s has no test", name)
 		}
-		if link := `runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#` + strings.ToLower(name) + `"`; !strings.Contains(rule, link) {
+		if link := `runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#` + strings.ToLower(name) + `"`; !strings.Contains(rule, link) {
 			t.Errorf("%s lacks %s", name, link)
 		}
 		if !strings.Contains(runbook, "\n## "+name+"\n") {

@@ -86,9 +86,9 @@ func runbookHint(agent string, found []doctor.Finding) string {
 	}
 	agentDown := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Check == "agent" && f.Level == doctor.Fail })
 	if agentDown || !strings.HasPrefix(agent, "http") {
-		return "\nRunbook: /ui/docs/runbook.md on any agent\n"
+		return "\nRunbook: /ui/docs/fix/runbook.md on any agent\n"
 	}
-	return "\nRunbook: " + agent + "/ui/docs/runbook.md\n"
+	return "\nRunbook: " + agent + "/ui/docs/fix/runbook.md\n"
 }
 
 // levelColours holds ANSI colour codes.

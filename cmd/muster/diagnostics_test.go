@@ -121,14 +121,14 @@ func TestDoctor(t *testing.T) {
 }
 
 func TestRunbookHint(t *testing.T) {
-	const anyAgent = "\nRunbook: /ui/docs/runbook.md on any agent\n"
+	const anyAgent = "\nRunbook: /ui/docs/fix/runbook.md on any agent\n"
 	for _, c := range []struct {
 		agent string
 		found doctor.Finding
 		want  string
 	}{
 		{"http://127.0.0.1:8500", doctor.Finding{Check: "clock", Level: doctor.OK}, ""},
-		{"http://127.0.0.1:8500", doctor.Finding{Check: "disk", Level: doctor.Warn}, "\nRunbook: http://127.0.0.1:8500/ui/docs/runbook.md\n"},
+		{"http://127.0.0.1:8500", doctor.Finding{Check: "disk", Level: doctor.Warn}, "\nRunbook: http://127.0.0.1:8500/ui/docs/fix/runbook.md\n"},
 		{"http://127.0.0.1:8500", doctor.Finding{Check: "agent", Level: doctor.Fail}, anyAgent},
 		{"unix:///run/muster.sock", doctor.Finding{Check: "disk", Level: doctor.Fail}, anyAgent},
 	} {

@@ -71,7 +71,7 @@ groups:
             no healthy instance
           description: >-
             {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks -all{{ end }} shows the checks that fail.
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicedown"
 
       - alert: MusterServiceDegraded
         # A service that alternates between degraded and down fires this one.
@@ -87,7 +87,7 @@ groups:
             {{ with $labels.service }}{{ . }}{{ else }}{{ $value }} unnamed services{{ end }} fail
           description: >-
             {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks -all{{ end }} shows the checks that fail.
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedegraded"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicedegraded"
 
       - alert: MusterTagVacant
         expr: >-
@@ -104,7 +104,7 @@ groups:
           description: >-
             Start the primary, or promote a replica. If neither is left, see muster services force-primary.
             {{ with $labels.tag }}muster why {{ $labels.service }}{{ else }}muster top{{ end }} shows the instances.
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustertagvacant"
 
       - alert: MusterServiceFlapping
         # In a crash loop, each good sample restarts the wait of MusterServiceDown. Five changes are three outages.
@@ -120,7 +120,7 @@ groups:
             {{ $labels.datacenter }}: {{ $labels.service }} keeps losing
             {{ with $labels.tag }}the holder of the tag {{ . }}{{ else }}all of its healthy instances{{ end }}
           description: "muster history {{ $labels.service }} shows each failure."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceflapping"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterserviceflapping"
 
       - alert: MusterServiceLate
         # An instance that fails some of its probes is flaky and critical in turn. The last term drops a removed service.
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: "{{ $labels.datacenter }}: Instances of {{ $labels.service }} are slow or flaky"
           description: "DNS leaves them out while enough others do better. muster why {{ $labels.service }} names them."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicelate"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicelate"
 
       - alert: MusterServiceImpaired
         # The average also finds one instance in a crash loop. The services of the agents themselves have other alerts.
@@ -145,7 +145,7 @@ groups:
         annotations:
           summary: "{{ $labels.datacenter }}: Some instances of {{ $labels.service }} have failed for half an hour"
           description: "muster why {{ $labels.service }} names them."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterserviceimpaired"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterserviceimpaired"
 
       - alert: MusterMaintenanceForgotten
         # The range keeps the day from starting again when the only server restarts.
@@ -157,7 +157,7 @@ groups:
             {{ $labels.datacenter }}: Maintenance without an end has lasted over a day:
             {{ $labels.kind }} {{ or $labels.name "(unnamed)" }}
           description: "muster maint -all lists it. End it with -disable, or give it an end with -enable -for DURATION."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustermaintenanceforgotten"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustermaintenanceforgotten"
 
   - name: muster
     rules:
@@ -183,7 +183,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The muster agent at {{ $labels.instance }} does not answer
           description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdown"
 
       - alert: MusterStarved
         # One pause of a virtual machine leaves the range before the wait is over.
@@ -196,7 +196,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The muster agent at {{ $labels.instance }} waits for CPU {{ $value | humanizePercentage }} of the time
           description: "It answers late, and finds failures late. Raise its CPU quota or weight, or move load off the host."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstarved"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterstarved"
 
       - alert: MusterNoTargets
         # Prometheus finds its targets through an agent. If it starts while none answers, no other rule has data.
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: "Prometheus has no muster agent to scrape"
           description: "All agents may be down. Check the one that Prometheus asks for targets: systemctl status muster"
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternotargets"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musternotargets"
 
       - alert: MusterNoLeader
         # No scraped agent knows a leader. Or none answers, and the leader was among them or was already missing.
@@ -224,7 +224,7 @@ groups:
         annotations:
           summary: "{{ with $labels.datacenter }}{{ . }}: {{ end }}No server leads: nothing can be written"
           description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musternoleader"
 
       - alert: MusterFailureTolerance
         # Fewer servers may fail than the number of voters allows, or none may. A single server is taken as intended.
@@ -236,7 +236,7 @@ groups:
         annotations:
           summary: "A server is missing: {{ $value }} more may fail before writes stop"
           description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterfailuretolerance"
 
       - alert: MusterLeaderChanges
         # Servers that restarted do not count: a planned replacement changes the leader, too.
@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: "The leader changed {{ $value | humanize }} times within 15 minutes"
           description: "Check the network between the servers, and their disks."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterleaderchanges"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterleaderchanges"
 
       - alert: MusterDiskStalled
         expr: muster_raft_disk_stalled == 1
@@ -260,7 +260,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The disk of {{ $labels.instance }} does not answer: the server has left the cluster
           description: "Check the disk of its data directory. The server rejoins by itself when the disk answers."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskstalled"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdiskstalled"
 
       - alert: MusterDiskFull
         expr: muster_raft_disk_full == 1
@@ -271,7 +271,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The disk of {{ $labels.instance }} is full: it has left the cluster
           description: "Make room on the disk of its data directory. The server then rejoins by itself."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskfull"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdiskfull"
 
       - alert: MusterDataDiffers
         # A server that was recovered without the others compares its data with none of them. Only the second metric shows that.
@@ -283,7 +283,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The data of the server {{ $labels.instance }} differs from that of other servers
           description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatadiffers"
 
       - alert: MusterCopyDiffered
         expr: sum by (job, cluster, datacenter) (increase(muster_view_differences_total[15m]) > bool 0) > 0
@@ -291,7 +291,7 @@ groups:
         annotations:
           summary: "{{ $value }} agents found that their copy of the catalog differed from their server's"
           description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustercopydiffered"
 
       - alert: MusterDataLimit
         expr: max by (job, cluster, datacenter, kind) (muster_data_bytes / ignoring (kind) group_left () (muster_data_limit_bytes > 0)) >= 0.75
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} take {{ $value | humanizePercentage }} of what the cluster may store"
           description: "At the limit, writes that add data are refused. Delete some, or give the servers more memory."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatalimit"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatalimit"
 
       - alert: MusterClockWrong
         expr: abs(muster_clock_offset_seconds) > 60
@@ -312,7 +312,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The clock of {{ $labels.instance }} differs from those of the servers by {{ $value | humanizeDuration }}
           description: "From five minutes on, it issues no certificates. Without a majority that agrees, no hold or record expires."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterclockwrong"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterclockwrong"
 
       - alert: MusterBackupFails
         expr: muster_backup_failed == 1
@@ -324,7 +324,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} cannot write backups of the cluster
           description: "The log line 'periodic snapshot failed' says why. The server tries again every five minutes."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbackupfails"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterbackupfails"
 
       - alert: MusterAgentFailed
         expr: max by (job, cluster, datacenter) (muster_gossip_members{pool="lan", status="failed"}) > 0
@@ -333,7 +333,7 @@ groups:
         annotations:
           summary: "{{ $value }} agents have failed"
           description: "muster members lists them. Remove one that is gone for good: muster host revoke NODE, or without enrolment, muster force-leave NODE"
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musteragentfailed"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musteragentfailed"
 
       - alert: MusterHostsOutOfReach
         # muster_leader_known supplies the datacenter. The range covers the gaps in which a lossy link looks clean.
@@ -347,7 +347,7 @@ groups:
         annotations:
           summary: "{{ $labels.datacenter }}: {{ $value }} agents cannot reach hosts that are alive"
           description: "The network is broken between some hosts. muster doctor on such an agent names them."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterhostsoutofreach"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterhostsoutofreach"
 
       - alert: MusterStale
         # Without a leader every agent is stale, and MusterNoLeader says that once.
@@ -362,7 +362,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} answers from a catalog that is {{ $value | humanizeDuration }} old
           description: "It reaches no server on port 8300, or the servers refuse its token. muster doctor there says which."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstale"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterstale"
 
       - alert: MusterChecksCritical
         expr: sum by (job, cluster, datacenter) (muster_checks{status="critical"}) / sum by (job, cluster, datacenter) (muster_checks) > 0.5 and sum by (job, cluster, datacenter) (muster_checks) >= 10
@@ -371,7 +371,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the checks of the scraped agents are critical"
           description: "Check what they share, such as the network or a database. muster checks -all lists them."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercheckscritical"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustercheckscritical"
 
       - alert: MusterChecksTurnedAway
         expr: muster_checks_turned_away > 0
@@ -383,7 +383,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             A database turns away {{ $value }} of the checks at {{ $labels.instance }}
           description: "The database is full, or refuses the login. muster checks there has its message."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksturnedaway"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksturnedaway"
 
       - alert: MusterChecksUnprobed
         expr: muster_checks_unprobed > 0
@@ -395,7 +395,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The agent at {{ $labels.instance }} cannot probe {{ $value }} of its checks
           description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksunprobed"
 
       - alert: MusterChecksUnobserved
         expr: max by (job, cluster, datacenter) (muster_checks_unobserved) > 0
@@ -404,7 +404,7 @@ groups:
         annotations:
           summary: "{{ $labels.datacenter }}: No agent probes {{ $value }} of the checks of external services"
           description: "They keep their status, so a dead instance stays in DNS. muster doctor names them. See external_probes.enabled."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunobserved"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksunobserved"
 
       - alert: MusterBrake
         expr: max by (job, cluster, datacenter) (muster_guard_brakes{state="on"}) > 0
@@ -412,7 +412,7 @@ groups:
         annotations:
           summary: "Failing instances are kept in answers: too many failed together"
           description: "muster operator brake list shows the services."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbrake"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterbrake"
 
       - alert: MusterTagConflict
         # See muster:service_status for the reason of label_replace.
@@ -424,7 +424,7 @@ groups:
         annotations:
           summary: "{{ $labels.holder }} and {{ $labels.rival }} both claim the tag {{ $labels.tag }} of {{ $labels.service }}"
           description: "DNS answers with {{ $labels.holder }}. Demote or stop the wrong one."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustertagconflict"
 
       - alert: MusterDNSErrors
         # Refused queries do not count. systemd-resolved sends so many for other names that they would hide the errors.
@@ -439,7 +439,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} answers {{ $value | humanizePercentage }} of DNS queries with SERVFAIL
           description: "muster why NAME shows the reason: the catalog is too old, or recursors do not answer."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnserrors"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdnserrors"
 
       - alert: MusterDNSSlow
         expr: histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(muster_dns_own_answer_seconds_bucket[5m]))) > 0.1
@@ -451,7 +451,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             1 % of the DNS answers of {{ $labels.instance }} take over {{ $value | humanizeDuration }}
           description: "Waiting for recursors does not count. Check the CPU load of the machine."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnsslow"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdnsslow"
 
       - alert: MusterRecursorsFail
         # One dead recursor beside a sound one stays below this share.
@@ -466,7 +466,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $value | humanizePercentage }} of the queries of {{ $labels.instance }} to its recursors fail
           description: "Names outside muster's zones fail, or get expired answers. muster doctor there asks each recursor."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterrecursorsfail"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterrecursorsfail"
 
       - alert: MusterFailureSlow
         expr: histogram_quantile(0.99, sum by (job, cluster, datacenter, le) (rate(muster_failure_seen_to_answer_seconds_bucket[15m]))) > 1
@@ -475,7 +475,7 @@ groups:
         annotations:
           summary: "Failing instances stay in DNS for {{ $value | humanizeDuration }}"
           description: "The servers commit slowly: see muster_raft_commit_seconds."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailureslow"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterfailureslow"
 
       - alert: MusterCertificateExpires
         expr: muster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -487,7 +487,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The certificate of {{ $labels.door }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: "Replace the files, then run muster reload. No restart is needed."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercertificateexpires"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustercertificateexpires"
 
       - alert: MusterConfigWrong
         # Agents up to 0.2.0 do not name the file.
@@ -500,7 +500,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             The agent at {{ $labels.instance }} does not use its config files as they are
           description: "Its last start or reload found a mistake{{ with $labels.file }} in {{ . }}{{ end }}. Run muster doctor there, correct the file, and reload."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterconfigwrong"
 
       - alert: MusterRegistrationRefused
         expr: muster_acl_refused_registrations > 0
@@ -512,7 +512,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             ACLs refuse registrations of the agent at {{ $labels.instance }}
           description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterregistrationrefused"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterregistrationrefused"
 
       - alert: MusterGossipRefused
         # The range is much shorter than "for", so that one burst is not enough.
@@ -525,7 +525,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} keeps refusing another agent: {{ $labels.reason }}
           description: "key: the other agent has a different gossip key. name: two agents have the same name, or a copied data directory."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustergossiprefused"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustergossiprefused"
 
       - alert: MusterKubernetesOutdated
         # An agent without servers sees no renewal of the lease, so only agents with a leader count.
@@ -535,7 +535,7 @@ groups:
         annotations:
           summary: "The instances of a Kubernetes cluster are {{ $value | humanizeDuration }} old"
           description: "DNS may return pods that are gone. muster doctor names the Kubernetes cluster and the reason."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterkubernetesoutdated"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterkubernetesoutdated"
 
       - alert: MusterSourceNotCurrent
         expr: muster_source_current == 0
@@ -547,7 +547,7 @@ groups:
             | query }}{{ .Labels.node }}: {{ end -}}
             {{ $labels.instance }} is not in sync with its source {{ $labels.source }}
           description: "Its copies may be outdated. muster doctor on that agent shows the error."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustersourcenotcurrent"
 
       - alert: MusterTokenCopiesBehind
         expr: max by (job, cluster) (muster_acl_replication_lag_seconds) > 60
@@ -556,7 +556,7 @@ groups:
         annotations:
           summary: "The copies of the primary datacenter's tokens are {{ $value | humanizeDuration }} old"
           description: "They keep working, but revocations do not arrive. muster acl replication says why."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertokencopiesbehind"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustertokencopiesbehind"
 
       - alert: MusterDatacenterLost
         # "unless" leaves out the agent's own datacenter, which MusterStale covers.
@@ -566,4 +566,4 @@ groups:
         annotations:
           summary: "Datacenter {{ $labels.datacenter }} is unreachable: answers for it are {{ $value | humanizeDuration }} old"
           description: "Check its servers, and ports 8300 and 8302 between the datacenters."
-          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatacenterlost"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatacenterlost"

@@ -21,12 +21,12 @@ tests:
             exp_annotations:
               summary: "dc1: db has no healthy instance"
               description: "muster why db shows the checks that fail."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicedown"
           - exp_labels: {severity: critical, job: muster, datacenter: dc1, reason: hidden, status: down}
             exp_annotations:
               summary: "dc1: 1 unnamed services have no healthy instance"
               description: "muster checks -all shows the checks that fail."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicedown"
       - {eval_time: 10m15s, alertname: MusterServiceDown, exp_alerts: *down}
       - {eval_time: 20m, alertname: MusterServiceDown, exp_alerts: *down}
       - {eval_time: 4m, alertname: MusterServiceDegraded}
@@ -37,7 +37,7 @@ tests:
             exp_annotations:
               summary: "dc1: More than half of the instances of web fail"
               description: "muster why web shows the checks that fail."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedegraded"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterservicedegraded"
     promql_expr_test:
       - {expr: 'max_over_time(ALERTS{service="restarts", alertstate="firing"}[20m])', eval_time: 20m}
 
@@ -117,7 +117,7 @@ tests:
             exp_annotations:
               summary: "The muster agent at a does not answer"
               description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdown"
       - eval_time: 4m
         alertname: MusterNoLeader
         exp_alerts:
@@ -125,7 +125,7 @@ tests:
             exp_annotations:
               summary: "dc1: No server leads: nothing can be written"
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musternoleader"
 
   - name: ACLs refuse the token of a service file, and one host gets its token soon
     interval: 1m
@@ -141,7 +141,7 @@ tests:
             exp_annotations:
               summary: "ACLs refuse registrations of the agent at a"
               description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterregistrationrefused"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterregistrationrefused"
       - {eval_time: 10m, alertname: MusterRegistrationRefused}
 
   - name: a reload is refused, and only one host is corrected
@@ -160,12 +160,12 @@ tests:
             exp_annotations:
               summary: "The agent at a does not use its config files as they are"
               description: "Its last start or reload found a mistake. Run muster doctor there, correct the file, and reload."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterconfigwrong"
           - exp_labels: {severity: warning, job: muster, instance: c, file: /etc/muster.d/acl.json}
             exp_annotations:
               summary: "The agent at c does not use its config files as they are"
               description: "Its last start or reload found a mistake in /etc/muster.d/acl.json. Run muster doctor there, correct the file, and reload."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterconfigwrong"
 
   - name: a server is missing
     interval: 15s
@@ -191,17 +191,17 @@ tests:
             exp_annotations:
               summary: "A server is missing: 0 more may fail before writes stop"
               description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterfailuretolerance"
           - exp_labels: {severity: warning, job: muster, cluster: five}
             exp_annotations:
               summary: "A server is missing: 1 more may fail before writes stop"
               description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterfailuretolerance"
           - exp_labels: {severity: warning, job: muster, cluster: two}
             exp_annotations:
               summary: "A server is missing: 0 more may fail before writes stop"
               description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterfailuretolerance"
 
   - name: one of two datacenters in a job has no leader
     interval: 15s
@@ -218,7 +218,7 @@ tests:
             exp_annotations:
               summary: "dc2: No server leads: nothing can be written"
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musternoleader"
 
   - name: a short burst of refusals, and a planned replacement of servers
     interval: 15s
@@ -436,7 +436,7 @@ tests:
             exp_annotations:
               summary: "db1: A database turns away 2 of the checks at a"
               description: "The database is full, or refuses the login. muster checks there has its message."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksturnedaway"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksturnedaway"
 
   - name: the agent a cannot start processes, and the agent b only for four minutes
     interval: 1m
@@ -453,7 +453,7 @@ tests:
             exp_annotations:
               summary: "db1: The agent at a cannot probe 2 of its checks"
               description: "They keep their status, so a dead instance stays in DNS. muster checks there says why."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunprobed"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksunprobed"
 
   - name: nobody probes two external checks in dc1, and one in dc2 only for four minutes
     interval: 1m
@@ -470,7 +470,7 @@ tests:
             exp_annotations:
               summary: "dc1: No agent probes 2 of the checks of external services"
               description: "They keep their status, so a dead instance stays in DNS. muster doctor names them. See external_probes.enabled."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterchecksunobserved"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterchecksunobserved"
 
   - name: the copies of tokens fall behind
     interval: 1m
@@ -509,7 +509,7 @@ tests:
             exp_annotations:
               summary: "The data of the server a differs from that of other servers"
               description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatadiffers"
 
   - name: a server's data differs, and two of three clients had followed it
     interval: 1m
@@ -529,7 +529,7 @@ tests:
             exp_annotations:
               summary: "The data of the server a differs from that of other servers"
               description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatadiffers"
       - eval_time: 6m
         alertname: MusterCopyDiffered
         exp_alerts:
@@ -537,7 +537,7 @@ tests:
             exp_annotations:
               summary: "2 agents found that their copy of the catalog differed from their server's"
               description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustercopydiffered"
       - {eval_time: 25m, alertname: MusterCopyDiffered}
 
   - name: nobody copies a Kubernetes cluster of dc1; an agent of dc2 has only lost its servers
@@ -558,7 +558,7 @@ tests:
             exp_annotations:
               summary: "The instances of a Kubernetes cluster are 5m 0s old"
               description: "DNS may return pods that are gone. muster doctor names the Kubernetes cluster and the reason."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterkubernetesoutdated"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterkubernetesoutdated"
       - {eval_time: 9m, alertname: MusterSourceNotCurrent}
       - eval_time: 16m
         alertname: MusterSourceNotCurrent
@@ -567,7 +567,7 @@ tests:
             exp_annotations:
               summary: "a is not in sync with its source kubernetes"
               description: "Its copies may be outdated. muster doctor on that agent shows the error."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustersourcenotcurrent"
 
   - name: two instances claim an exclusive tag, and two others only during a switchover
     interval: 15s
@@ -585,7 +585,7 @@ tests:
             exp_annotations:
               summary: "n1/db and n2/db both claim the tag primary of db"
               description: "DNS answers with n1/db. Demote or stop the wrong one."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustertagconflict"
 
   - name: outages that leave a service up, in a job without honor_labels
     interval: 1m
@@ -610,7 +610,7 @@ tests:
             exp_annotations:
               summary: "dc1: No healthy instance of db has the tag primary"
               description: "Start the primary, or promote a replica. If neither is left, see muster services force-primary. muster why db shows the instances."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagvacant"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustertagvacant"
     promql_expr_test:
       - expr: count by (alertname, service) (ALERTS{alertname=~"MusterService.*|MusterTag.*", alertstate="firing"})
         eval_time: 35m
@@ -637,7 +637,7 @@ tests:
             exp_annotations:
               summary: "server1: The muster agent at a does not answer"
               description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdown"
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="MusterNoLeader", alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
 
@@ -661,5 +661,5 @@ tests:
             exp_annotations:
               summary: "dc1: 2 agents cannot reach hosts that are alive"
               description: "The network is broken between some hosts. muster doctor on such an agent names them."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterhostsoutofreach"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterhostsoutofreach"
       - {eval_time: 12m, alertname: MusterHostsOutOfReach}

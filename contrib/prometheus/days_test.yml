@@ -17,4 +17,4 @@ tests:
             exp_annotations:
               summary: "dc1: Maintenance without an end has lasted over a day: hold zone=a"
               description: "muster maint -all lists it. End it with -disable, or give it an end with -enable -for DURATION."
-              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustermaintenanceforgotten"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#mustermaintenanceforgotten"

@@ -3,9 +3,12 @@
 package replay
 
 import (
+	"cmp"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -56,6 +59,59 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
+}
+
+// printedLink matches a page of the manual, and perhaps a heading, in a message, a script of the UI or an alert.
+var printedLink = regexp.MustCompile(
+	`(?:\bdocs/([a-z/-]+\.md)|\b((?:use|run|fix|integrate|reference)/[a-z-]+\.md))(?:#([a-z0-9_-]+))?`)
+
+// The manual has no redirects, so a page or heading that moves must take these links with it.
+func TestPrintedLinks(t *testing.T) {
+	found := 0
+
+	for _, path := range filesThatPrintLinks(t) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, m := range printedLink.FindAllStringSubmatch(string(text), -1) {
+			found++
+			page := filepath.Join(manualDir, cmp.Or(m[1], m[2]))
+			anchor := m[3]
+
+			if _, err := os.Stat(page); err != nil {
+				t.Errorf("%s: %s is no page of the manual", path, m[0])
+			} else if anchor != "" && !anchors(t, page)[anchor] {
+				t.Errorf("%s: %s has no such heading", path, m[0])
+			}
+		}
+	}
+
+	if found == 0 {
+		t.Error("the test finds no links")
+	}
+}
+
+// filesThatPrintLinks returns the sources of the program, and the files for Prometheus.
+func filesThatPrintLinks(t *testing.T) []string {
+	t.Helper()
+
+	var files []string
+	collect := func(path string, _ fs.DirEntry, err error) error {
+		isSource := slices.Contains([]string{".go", ".js", ".html", ".yml", ".json"}, filepath.Ext(path))
+		if isSource && !strings.HasSuffix(path, "_test.go") {
+			files = append(files, path)
+		}
+		return err
+	}
+
+	for _, dir := range []string{"catalog", "cmd", "consensus", "dns", "metrics", "probes", "contrib/prometheus"} {
+		if err := filepath.WalkDir(filepath.Join(repoRoot, dir), collect); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return files
 }
 
 func TestIndexListsEveryPageOnce(t *testing.T) {

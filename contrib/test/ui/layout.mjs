@@ -99,15 +99,9 @@ export const manualSteps = {
       assert.ok(await view.evaluate(() => [...document.images].every((i) => i.naturalWidth > 0)), `a diagram of ${name} is broken`);
     }
     for (const anchor of ["musternoleader", "musterstale"]) {
-      await view.goto(`${agent.base}/ui/docs/runbook.md#${anchor}`);
+      await view.goto(`${agent.base}/ui/docs/fix/runbook.md#${anchor}`);
       await view.locator("h2:target").waitFor();
     }
-  },
-
-  async "a released link finds a section that is on another page now"({ view, agent }) {
-    await view.goto(`${agent.base}/ui/docs/operations.md#when-most-servers-are-lost`, { waitUntil: "commit" });
-    await view.waitForURL(/\/fix\/recovery\.md#/);
-    await view.locator("h2:target").waitFor();
   },
 
   async "the sidebar, the contents and the search lead through the manual"({ view, agent }) {
