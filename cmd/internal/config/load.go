@@ -75,8 +75,6 @@ type refusal struct {
 	clashing     []string // the files of services whose name has a record; problems name only the record's file
 	// byStore is set if the files load, and only the store of registrations refuses them. Their settings are valid then.
 	byStore bool
-	// keepsOldLevel is set if these are the files of a server whose max_level is too low.
-	keepsOldLevel bool
 }
 
 // Error implements error.
@@ -138,7 +136,6 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 		return Config{}, &refusal{
 			problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles,
 			flags: o.flagsHash(), missingCerts: b.missingCerts, clashing: b.clashing,
-			keepsOldLevel: b.cfg.Server && b.cfg.maxLevelIsTooLow(),
 		}
 	}
 	for _, p := range tolerated {

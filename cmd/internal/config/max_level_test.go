@@ -30,19 +30,15 @@ func TestMaxLevelBelowTheLowestLevelIsRefused(t *testing.T) {
 	}
 }
 
-func TestOnlyAClientFallsBackFromTooLowAMaxLevel(t *testing.T) {
+// Package maxlevel relies on this to refuse a server whose data is below the lowest level.
+func TestAFallbackFromTooLowAMaxLevelSaysThatItLacksTheSettings(t *testing.T) {
 	t.Parallel()
 
-	for role, want := range map[string]string{
-		`{"server": true, "retry_join": ["10.0.0.2"]}`: "fails, then no start",
-		`{"retry_join": ["10.0.0.2"]}`:                 "fails, then api:1",
-	} {
-		m := newMachine(t, nil)
-		m.mustStart(texts{"role.json": role, "api.json": `{"service": {"name": "api", "port": 1}}`})
-		m.put(texts{"level.json": maxLevelFile(catalog.MinLevel - 1)})
+	m := newMachine(t, nil)
+	m.mustStart(texts{"api.json": `{"service": {"name": "api", "port": 1}}`})
+	m.put(texts{"level.json": maxLevelFile(catalog.MinLevel - 1)})
 
-		if got, _ := m.restart(); got != want {
-			t.Errorf("%s: the start %s, want %q", role, got, want)
-		}
+	if got, cfg := m.restart(); got != "fails, then api:1" || !cfg.HasFormerSettings() {
+		t.Errorf("the start gives %q, and HasFormerSettings is %t", got, cfg.HasFormerSettings())
 	}
 }

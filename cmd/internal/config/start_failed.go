@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,7 +47,7 @@ func Begin(load Loader, files *Files) (Config, *Attempt, error) {
 // FallBack returns the last accepted configuration, if this is the second start that fails with new settings. Settings
 // that load can fail later, as on a port that is in use.
 func (a *Attempt) FallBack(cause error) (Config, bool) {
-	if !a.repeated || a.fellBack || a.start.keepsOldLevel() {
+	if !a.repeated || a.fellBack {
 		return Config{}, false
 	}
 	late := problemsOf(cause) == nil
@@ -68,7 +67,7 @@ func (a *Attempt) FallBack(cause error) (Config, bool) {
 // Failed marks a start as failed, if the next one can fall back. It returns the error to report.
 func (a *Attempt) Failed(cause error) error {
 	s := a.start
-	if s.changedSettings() == "" || s.keepsOldLevel() {
+	if s.changedSettings() == "" {
 		return cause
 	}
 	if s.lenient && s.recorded && !s.sameFlags {
@@ -82,15 +81,6 @@ func (a *Attempt) Failed(cause error) error {
 		return fmt.Errorf("%w\nThe next start cannot fall back to the last accepted files: %w", cause, err)
 	}
 	return fmt.Errorf("%w\nIf the next start fails with the same files, it uses the last accepted ones", cause)
-}
-
-// keepsOldLevel reports whether the files ask a server for a level that this release cannot keep.
-//
-// Such a start must not fall back. An operator writes max_level just before an upgrade, so the accepted files lack it. The
-// server would start with those, and raise the level that the operator wanted to keep.
-func (s *start) keepsOldLevel() bool {
-	refused, is := errors.AsType[*refusal](s.err)
-	return is && refused.keepsOldLevel
 }
 
 // ClearMarks forgets all failed starts, so that the next restart into wrong settings fails again. An agent also calls it
