@@ -74,7 +74,7 @@ func printVersion(s *console.Console, c *cli.Context) error {
 }
 
 // nextRelease is the version that this tree will be released as. Raise it after each release.
-const nextRelease = "0.10.0"
+const nextRelease = "0.11.0"
 
 // A build from a git checkout takes its version from Go's build information. Other builds can set these variables with
 // -ldflags "-X main.release=0.2.0 -X 'main.source=$(git log -1 --format='%H %cI %D')'".

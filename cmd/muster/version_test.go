@@ -20,16 +20,16 @@ func TestDescribeBuild(t *testing.T) {
 		info                  *debug.BuildInfo
 		version, revision     string
 	}{
-		{"no git", "", "$Format:%H %cI %D$\n", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "0.10.0-dev", ""},
-		{"nothing known", "", "", nil, "0.10.0-dev", ""},
-		{"checkout without a tag", "", "", checkout("v0.0.0-20261223194100-8425c85fb0a9", "false"), "0.10.0-dev.202612231941+8425c85", "8425c85fb0a9"},
-		{"changed checkout", "", "", checkout("v0.0.0-20261223194100-8425c85fb0a9+dirty", "true"), "0.10.0-dev.202612231941+8425c85.dirty", "8425c85fb0a9+changes"},
+		{"no git", "", "$Format:%H %cI %D$\n", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "0.11.0-dev", ""},
+		{"nothing known", "", "", nil, "0.11.0-dev", ""},
+		{"checkout without a tag", "", "", checkout("v0.0.0-20261223194100-8425c85fb0a9", "false"), "0.11.0-dev.202612231941+8425c85", "8425c85fb0a9"},
+		{"changed checkout", "", "", checkout("v0.0.0-20261223194100-8425c85fb0a9+dirty", "true"), "0.11.0-dev.202612231941+8425c85.dirty", "8425c85fb0a9+changes"},
 		{"checkout of a tag", "", "", checkout("v0.2.0", "false"), "0.2.0", "8425c85fb0a9"},
 		{"checkout after a tag", "", "", checkout("v0.2.1-0.20261223194100-8425c85fb0a9", "false"), "0.2.1-0.20261223194100-8425c85fb0a9", "8425c85fb0a9"},
-		{"archive", "", hash + " 2026-12-23T20:41:00+01:00 HEAD -> main, origin/main\n", nil, "0.10.0-dev.202612231941+8425c85", "8425c85fb0a9"},
+		{"archive", "", hash + " 2026-12-23T20:41:00+01:00 HEAD -> main, origin/main\n", nil, "0.11.0-dev.202612231941+8425c85", "8425c85fb0a9"},
 		{"archive of a tag", "", hash + " " + at + " HEAD -> main, tag: latest, tag: v0.2.0-rc.1, origin/main\n", nil, "0.2.0-rc.1", "8425c85fb0a9"},
 		{"archive of a release and its candidate", "", hash + " " + at + " tag: v0.2.0-rc.1, tag: v0.2.0\n", nil, "0.2.0", "8425c85fb0a9"},
-		{"archive without names", "", hash + " " + at + " \n", nil, "0.10.0-dev.202612231941+8425c85", "8425c85fb0a9"},
+		{"archive without names", "", hash + " " + at + " \n", nil, "0.11.0-dev.202612231941+8425c85", "8425c85fb0a9"},
 		{"set by a packager", "v0.3.0", hash + " " + at, nil, "0.3.0", "8425c85fb0a9"},
 	} {
 		if got := describeBuild(tt.release, tt.source, tt.info); got.Version != tt.version || got.Revision != tt.revision {

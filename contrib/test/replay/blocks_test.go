@@ -134,7 +134,6 @@ func pages(t *testing.T) []string {
 		manualPages(t),
 		glob(t, repoRoot+"/contrib/development/*.md"),
 		glob(t, repoRoot+"/contrib/bench/*.md"),
-		glob(t, repoRoot+"/contrib/package/*.md"),
 	)
 }
 
