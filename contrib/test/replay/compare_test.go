@@ -22,7 +22,7 @@ var unstable = []struct {
 	{regexp.MustCompile(`("Lineage":")[0-9a-f]+`), "${1}LINEAGE"},
 	{regexp.MustCompile(`\b\d+-\d+-\d{13}\b`), "SNAPSHOT"},
 	{regexp.MustCompile(`[A-Za-z0-9+/]{43}=`), "KEY"},
-	{regexp.MustCompile(`\b0\.\d\.0(-dev\S*)?`), "VERSION"},
+	{regexp.MustCompile(`\b0\.\d+\.0(-dev\S*)?`), "VERSION"},
 	{regexp.MustCompile(`\b(\d+(\.\d+)?(ns|µs|ms|h|m|s))+\b\+?`), "AGE"},
 	{regexp.MustCompile(`\b\d+(\.\d+)? (B|KiB)`), "SIZE"},
 	{regexp.MustCompile(`(?i)(index\w*"?[ :=]+|\bterm[ =]+|\bid[ :]+|\bresyncs[ =]+)\d+`), "${1}N"},
@@ -107,6 +107,14 @@ func TestOutputMatches(t *testing.T) {
 		}
 		if outputMatches(command{text: c.command, want: want}, c.got) != c.agrees {
 			t.Errorf("%s: match of %q and %q is not %v", c.command, c.want, c.got, c.agrees)
+		}
+	}
+}
+
+func TestAnyVersionMatchesThatOfTheManual(t *testing.T) {
+	for _, version := range []string{"0.9.0", "0.10.0", "0.11.0-dev", "0.11.0-dev.202612231941+8425c85"} {
+		if got := normalize("server  " + version + "  dc1"); got != "server VERSION dc1" {
+			t.Errorf("%s becomes %q", version, got)
 		}
 	}
 }
