@@ -382,7 +382,7 @@ GET /v1/dns/keys?index=x => 400 index: "x" is not a number in 0..184467440737095
 PUT /v1/dns/key/x?update=maybe < {} => 400 update: "maybe" is neither true nor false
 PUT /v1/dns/key/x < {"Names": ["*"], "Lifetime": "soon"} => 400 Lifetime: "soon" is not a duration such as 24h
 PUT /v1/dns/key/x < {} => 400 Names: the key may write no names and transfer no zone, so it is of no use
-DELETE /v1/dns/key/x => 500 dynamic DNS updates need a newer version of muster on every server: they use rules of level 3, the cluster is at level 0. If all servers are upgraded, raise max_level
+DELETE /v1/dns/key/ => 400
 GET /v1/dns/records?name=a..b => 400 name: "a..b": a label has 1 to 63 octets
 DELETE /v1/dns/records => 400 name: say which records, such as name=host.dhcp or key=dhcp
 GET /v1/snapshot?dc=dc2 => 500 No path to datacenter

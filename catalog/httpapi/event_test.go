@@ -348,10 +348,6 @@ func TestNoAgentListsEventsForAnother(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) { d.ToServer = http.HandlerFunc(echoRequest) })
 	f.do("PUT", "/v1/event/fire/deploy", "")
 
-	if r := f.do("GET", "/v1/event/list", "", hopHeader+": 1"); r.status != 500 {
-		t.Errorf("a forwarded read gets %d %s, want 500", r.status, r.body)
-	}
-
 	f.consensus.fail(errBehind)
 	if r := f.do("GET", "/v1/event/list", ""); r.status != 500 {
 		t.Errorf("an agent that is behind answers %d %s, want 500", r.status, r.body)

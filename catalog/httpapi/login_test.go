@@ -315,12 +315,3 @@ func TestTokensOfAMethodAreBounded(t *testing.T) {
 		f.login(firstKey, "a")
 	})
 }
-
-func TestMethodsWaitForAllServers(t *testing.T) {
-	a := newACLFixture(t).populate()
-	before := a.consensus.applied()
-	loginFixture{aclFixture: a}.expect("manager", "PUT acl/auth-method", `{"Name": "jobs", "Type": "jwt", `+jobsConfig+`}`, 500, "logins need a newer version of muster on every server")
-	if a.consensus.applied() != before {
-		t.Error("the command has reached the log")
-	}
-}

@@ -83,21 +83,21 @@ func TestFeed(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}, "0ms status sent=3 index=3 age=1s ready=true a:8300; 100ms steps 3-4 4; 105ms steps 4-8 5 6 7 8; 110ms steps 8-13 9 10 11 12 13;" +
 			"115ms steps 13-15 14 15; 213.2ms steps 15-16 16"},
-		{"the mere index at once, then seldom", 3, func(s *server) {
+		{"the mere index waits for the heartbeat", 3, func(s *server) {
 			time.Sleep(100 * time.Millisecond)
 			for range 5 {
 				key(s)
 				time.Sleep(10 * time.Millisecond)
 			}
 			time.Sleep(100 * time.Millisecond)
-		}, "0ms status sent=3 index=3 age=1s ready=true a:8300; 100ms steps 3-4; 200ms steps 4-8"},
+		}, "0ms status sent=3 index=3 age=1s ready=true a:8300"},
 		{"a change while the index rests", 3, func(s *server) {
 			time.Sleep(100 * time.Millisecond)
 			key(s)
 			time.Sleep(10 * time.Millisecond)
 			register(s, 10)
 			time.Sleep(10 * time.Millisecond)
-		}, "0ms status sent=3 index=3 age=1s ready=true a:8300; 100ms steps 3-4; 110ms steps 4-5 5"},
+		}, "0ms status sent=3 index=3 age=1s ready=true a:8300; 110ms steps 3-5 5"},
 		{"nothing before it is ready", 0, func(s *server) {
 			s.set(func(s *server) { s.ready = true })
 			time.Sleep(100 * time.Millisecond)

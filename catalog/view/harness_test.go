@@ -42,7 +42,6 @@ type server struct {
 	down   bool // refuses connections
 	level  int  // its followers' level
 	frozen bool // accepts connections but stays silent
-	old    bool // a release without diffs
 	feeder *Feeder
 
 	refusesToken bool
@@ -136,11 +135,8 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 	near, far := net.Pipe()
 	ctx, cancel := context.WithCancel(c.ctx)
 	s.cuts = append(s.cuts, cancel)
-	frozen, to := s.frozen, Follower{Since: since, Level: s.level}
-	if !s.old {
-		to.Replies, to.Copy = far, copied
-	}
-	if !s.old && !s.noDigests {
+	frozen, to := s.frozen, Follower{Since: since, Level: s.level, Replies: far, Copy: copied}
+	if !s.noDigests {
 		to.Digests = state.DigestVersion
 	}
 	c.serving.Go(func() {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -51,40 +50,38 @@ func TestLoadsAreLimited(t *testing.T) {
 }
 
 // Views with outdated copies return while another follower loads. They keep answering, stay connected, and are updated
-// afterwards. Older releases try other servers meanwhile.
+// afterwards.
 func TestFollowersWaitForASlot(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		t.Run(fmt.Sprint("old version ", old), synctestOf(func(t *testing.T) {
-			state := state.New()
-			state.KeepChanges(4 << 10)
-			for i := range 20 {
-				add(t, state, registration(i))
-			}
-			copied := copyOf(t, state, time.Now())
-			for i := range 20 {
-				add(t, state, registration(50+i))
-			}
-			a := newServer("a", state)
-			a.old, a.feeder = old, NewFeeder(1)
-			other := a.feeder.loads.enter(false)
-			v, c, stop := following(t, Config{File: copied, Datacenter: "dc1"}, a)
-			defer stop()
-			time.Sleep(slotTimeout - time.Second)
-			synctest.Wait()
-			s, asks := v.Status(), c.asks()
-			if !s.Ready || s.Index != 20 || s.Behind != 20 || s.Age < slotTimeout-time.Second {
-				t.Errorf("while it waits: %+v", s)
-			}
-			if old && (asks < 2 || asks > 6) || !old && asks != 1 {
-				t.Errorf("it asked %d times", asks)
-			}
-			other.end()
-			time.Sleep(time.Second)
-			synctest.Wait()
-			sameRows(t, v.State(), state)
-			if s := v.Status(); s.Age > time.Second || s.Behind > 0 || s.Resyncs != 1 {
-				t.Errorf("after that: %+v", s)
-			}
-		}))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		state := state.New()
+		state.KeepChanges(4 << 10)
+		for i := range 20 {
+			add(t, state, registration(i))
+		}
+		copied := copyOf(t, state, time.Now())
+		for i := range 20 {
+			add(t, state, registration(50+i))
+		}
+		a := newServer("a", state)
+		a.feeder = NewFeeder(1)
+		other := a.feeder.loads.enter(false)
+		v, c, stop := following(t, Config{File: copied, Datacenter: "dc1"}, a)
+		defer stop()
+		time.Sleep(slotTimeout - time.Second)
+		synctest.Wait()
+		s, asks := v.Status(), c.asks()
+		if !s.Ready || s.Index != 20 || s.Behind != 20 || s.Age < slotTimeout-time.Second {
+			t.Errorf("while it waits: %+v", s)
+		}
+		if asks != 1 {
+			t.Errorf("it asked %d times", asks)
+		}
+		other.end()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		sameRows(t, v.State(), state)
+		if s := v.Status(); s.Age > time.Second || s.Behind > 0 || s.Resyncs != 1 {
+			t.Errorf("after that: %+v", s)
+		}
+	})
 }

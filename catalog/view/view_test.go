@@ -3,7 +3,7 @@ package view
 import (
 	"bytes"
 	"fmt"
-	"os"
+	"io"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -368,7 +368,12 @@ func TestFollowACL(t *testing.T) {
 			t.Error("a new token did not come at once")
 		}
 		stop()
-		if saved, err := os.ReadFile(file); err != nil || bytes.Contains(saved, []byte("5ec4e700")) || !bytes.Contains(saved, []byte("SecretHash")) {
+		var saved []byte
+		err := decompress(bytes.NewReader(rowsIn(t, file)), func(plain io.Reader) (err error) {
+			saved, err = io.ReadAll(plain)
+			return err
+		})
+		if err != nil || bytes.Contains(saved, []byte("5ec4e700")) || !bytes.Contains(saved, []byte("SecretHash")) {
 			t.Errorf("the file has a secret or no token, %v", err)
 		}
 

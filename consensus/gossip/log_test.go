@@ -33,8 +33,8 @@ func TestLibraryLog(t *testing.T) {
 func TestAMemberThatIsTooOldIsNamedAndStays(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		var log logBuffer
-		form(t,
-			network.agent("s1", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }),
+		upgraded := network.agent("s1", withDir(t.TempDir()), func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		pools := form(t, upgraded,
 			network.agent("last", func(c *Config) { c.Level = catalog.MinLevel }),
 			network.agent("old", func(c *Config) { c.Level = catalog.MinLevel - 1 }))
 		time.Sleep(time.Minute)
@@ -42,6 +42,16 @@ func TestAMemberThatIsTooOldIsNamedAndStays(t *testing.T) {
 		lines := log.lines("level=ERROR", "too old")
 		if len(lines) != 1 || !strings.Contains(lines[0], "member=old") {
 			t.Errorf("the log has %q, want one line about the old member", lines)
+		}
+
+		// After an upgrade, an agent knows the old member from its saved list, and never sees it join.
+		stop(t, pools[0])
+		upgraded.Bind = pools[0].Addr()
+		join(t, start(t, upgraded), pools[1])
+		time.Sleep(time.Minute)
+
+		if lines := log.lines("level=ERROR", "too old"); len(lines) != 2 {
+			t.Errorf("after a restart, the log has %q, want a second line", lines)
 		}
 	})
 }

@@ -160,16 +160,12 @@ func level(t *testing.T, s *state.State, level int) {
 func TestDatacentersComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state, log := state.New(), &bytes.Buffer{}
-		level(t, state, 1)
-		w, list, end := startDatacenterSync(t, state, log)
-		w.set("s1.dc1 alive", "s1.us alive", "s2.us alive")
-		if got := list(); got != "none" {
-			t.Fatalf("before the servers know of lists: %s", got)
-		}
+		level(t, state, catalog.Level)
 		if _, err := state.Apply(state.Applied()+1, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc1", Servers: []string{"s1.dc1"}}}}); err != nil {
 			t.Fatal(err) // as in a snapshot from "us"
 		}
-		level(t, state, 2)
+		w, list, end := startDatacenterSync(t, state, log)
+		w.set("s1.dc1 alive", "s1.us alive", "s2.us alive")
 		for _, step := range []struct {
 			members string
 			want    string

@@ -125,6 +125,10 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 			Status:   func() rpc.ServerStatus { return rpc.ServerStatus{} },
 			Sessions: NewSessionClock(raft, state.Snapshot, log),
 			Limits:   func() liveness.Limits { return liveness.Limits{} },
+			Leases: func(ctx context.Context, _ liveness.Member, _ uint64) (liveness.Leases, error) {
+				<-ctx.Done()
+				return liveness.Leases{}, ctx.Err()
+			},
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		leading := make(chan bool)

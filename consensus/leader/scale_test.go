@@ -42,10 +42,10 @@ func newCrowd(t testing.TB, hosts int) *crowd {
 	c.apply(&command.SetLevel{Level: catalog.Level})
 	ca := enrolment.Authority{Cert: "cert", Key: "key"}
 	c.apply(&command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1, Signer: ca}})
-	self := member(t, "n1 server new", time.Now())
+	self := member(t, "n1 server", time.Now())
 	self.Level = catalog.Level
 	for i := range hosts {
-		m := member(t, "c2 new synced", time.Now())
+		m := member(t, "c2 synced", time.Now())
 		m.Name, m.ID, m.Level = fmt.Sprintf("host%05d", i), uuid.New().String(), catalog.Level
 		m.Addr = netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})
 		c.clients = append(c.clients, m)

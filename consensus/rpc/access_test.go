@@ -66,13 +66,10 @@ func (p *port) Apply(ctx context.Context, c command.Command) (command.Result, er
 	return command.Result{OK: true}, nil
 }
 
-// openPort starts a server whose catalog has node n1 with service web. Its client presents the credential.
-func openPort(t *testing.T, c credential) *port { return openPortAt(t, c, catalog.Level) }
-
-func openPortAt(t *testing.T, c credential, level int) *port {
+func openPort(t *testing.T, c credential) *port {
 	p := &port{node: newCluster(t, 1).nodes[0], t: t, token: c.token}
 	for _, row := range []command.Command{
-		&command.SetLevel{Level: level, Lineage: catalog.Lineage{1}},
+		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
 		&command.Register{
 			Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"},
 			Checks: []*catalog.Check{{ID: "up", ServiceID: "web", Status: catalog.Passing}},
@@ -200,6 +197,9 @@ func (idlePeers) Status() ServerStatus                           { return Server
 func (idlePeers) Leave(context.Context, string, LeaveStep) error { return nil }
 func (idlePeers) Timeline(_, _ uint64) ([]byte, error)           { return nil, nil }
 
+// peekAtFeed opens a feed that needs no upgrade of the connection. Its permissions are those of any feed.
+var peekAtFeed = fmt.Sprint(pathFeed, "?since=", uint64(peekIndex))
+
 // call sends one request. A feed that opens counts as a reply without an error.
 func (p *port) call(method, target string, body []byte) reply {
 	p.t.Helper()
@@ -292,9 +292,9 @@ var routeMatrix = []struct{ admits, target string }{
 	{"0usnxaom .....SH rwf.", "/rpc/leases"},
 	{"...n...m .....S. rwf.", "/rpc/leave?id=x&step=raft"},
 	{".......m .....S. ..f.", "/rpc/timeline?after=0&through=1"},
-	{"...n...m LCNMDSH rwfF", "/rpc/feed?since=0&node=n1&acl=3"},
-	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},
-	{".......m LCNMDSH rwfF", "/rpc/feed?since=0"},
+	{"...n...m LCNMDSH rwfF", peekAtFeed + "&node=n1&acl=10"},
+	{".......m LCNMDSH rwfF", peekAtFeed + "&acl=10"},
+	{".......m LCNMDSH rwfF", peekAtFeed},
 	{".......m LCNMDSH ..fF", "/rpc/acl"},
 	{"...nx..m LCNMDSH rwfF", "/rpc/dns?client=::1"},
 	{"...nx..m LCNMDSH rwfF", "/rpc/sign?index=0"},
@@ -424,24 +424,6 @@ func TestMatrixIsComplete(t *testing.T) {
 func TestRouteWithoutCallersIsClosed(t *testing.T) {
 	if err := NewServer(ServerConfig{}).admit(httptest.NewRequest("GET", "/", nil), callers{}); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("admitted: %v", err)
-	}
-}
-
-// An older server stops at a command that it does not know.
-func TestCommandsOfLevel5StayOutOfAnOlderLog(t *testing.T) {
-	p := openPortAt(t, credential{acls: "deny", token: "root"}, 4)
-	n1 := catalog.Selection{Node: "n1"}
-	for want, commands := range map[catalog.Code][]command.Command{
-		catalog.Unavailable: {&command.SetHold{Hold: catalog.Hold{Selection: n1}}, &command.LiftHold{Selection: n1}, &command.ChangeLogins{DeleteRule: queryID}},
-		catalog.Denied:      {&command.CopyACL{}},
-	} {
-		for _, bare := range commands {
-			for _, c := range []command.Command{bare, wrapOnce(bare, 0), batch(bare), wrapOnce(batch(bare), 0)} {
-				if r := p.send(c); r.Code != want || p.applied.Swap(0) > 0 {
-					t.Errorf("%T in %T: code %q (%s), want %q and no entry", bare, c, r.Code, r.Text, want)
-				}
-			}
-		}
 	}
 }
 

@@ -150,15 +150,6 @@ func TestRenewalsOutliveTheLeader(t *testing.T) {
 	}
 }
 
-// Older servers send 503, which Patroni takes as the loss of its lock. The proxy changes it to 500.
-func TestProxyNeverReturns503(t *testing.T) {
-	c := newCluster(t, 1)
-	c.serveAll(func(_ *node, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
-	if status, _ := do(t, "PUT", serveHTTP(t, c.agent(nil).Proxy())+"/v1/session/renew/x", ""); status != http.StatusInternalServerError {
-		t.Errorf("status %d", status)
-	}
-}
-
 // twoDatacenters starts three servers in dc1 and one in "us". cut disconnects a server of dc1 from "us".
 func twoDatacenters(t *testing.T) (dc1, us *cluster, cut []*atomic.Bool) {
 	dc1, us = newCluster(t, 3), newCluster(t, 1)

@@ -193,6 +193,10 @@ func (s *Server) apply(q *request) reply {
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
 	}
+	level := max(s.cfg.State.Snapshot().Level(), catalog.MinLevel) // a leader raises a lower one before its first write
+	if err := command.RequireLevel(c, level); err != nil {
+		return refuse(err)
+	}
 	if s.cfg.Access != nil { // checked on the leader, which has the newest tokens and rows
 		if _, is := command.Parts(c)[0].(*command.SetPreparedQuery); is {
 			s.queryQuota.Lock()

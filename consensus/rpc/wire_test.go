@@ -143,11 +143,16 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Add([]byte("\x01\x07{}"))
 	f.Add([]byte("\x01\x06[]"))
-	f.Add([]byte("\x01!{\"0000\":\"\"}")) // needs level 6
+	f.Add([]byte("\x01!{\"0000\":\"\"}"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := &cluster{t: t, leader: "here"}
 		n := &node{cluster: c, addr: "here", state: state.New()}
 		c.nodes = []*node{n}
+		if _, err := n.Apply(t.Context(), &command.SetLevel{Level: catalog.Level}); err != nil {
+			t.Fatal(err)
+		}
+		before := len(c.log)
+
 		s := &Server{cfg: ServerConfig{Address: "here", Peers: idlePeers{}, Member: n, State: n.state}}
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, pathApply, bytes.NewReader(body)))
@@ -158,9 +163,7 @@ func FuzzApply(f *testing.F) {
 		cmd, bad := command.Decode(body)
 		want, entries := catalog.Invalid, 0
 		if bad == nil {
-			if bad = s.validate(t.Context(), cmd); bad == nil {
-				bad = command.RequireLevel(cmd, 0) // the level of the empty state
-			}
+			bad = s.validate(t.Context(), cmd)
 			want = catalog.CodeOf(bad)
 		}
 		if bad == nil {
@@ -168,8 +171,8 @@ func FuzzApply(f *testing.F) {
 				entries = 1
 			}
 		}
-		if len(c.log) != entries || bad != nil && r.Code != want {
-			t.Errorf("%v, but %d commands written: %+v", bad, len(c.log), r)
+		if len(c.log)-before != entries || bad != nil && r.Code != want {
+			t.Errorf("%v, but %d commands written: %+v", bad, len(c.log)-before, r)
 		}
 	})
 }

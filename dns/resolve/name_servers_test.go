@@ -37,10 +37,9 @@ func TestZoneAlwaysHasNameServers(t *testing.T) {
 		do                    command.Command
 		answered, transferred string
 	}{
-		{"both are healthy", &command.SetLevel{Level: 5}, "1 2", "1 2"},
+		{"both are healthy", &command.SetLevel{Level: catalog.Level}, "1 2", "1 2"},
 		{"one is held", hold("s1"), "2", "2"},
-		{"both are held, beside older servers", hold("s2"), "1 2", ""},
-		{"both are held", &command.SetLevel{Level: 6}, "1 2", "1 2"},
+		{"both are held", hold("s2"), "1 2", "1 2"},
 		{"one is dead too", dies("s2"), "1", "1"},
 		{"both are dead", dies("s1"), "1 2", "1 2"},
 		{"one is removed", &command.Deregister{Node: "s1", ServiceID: "consul"}, "2", "2"},

@@ -47,8 +47,7 @@ func TestReverseNameOfANode(t *testing.T) {
 		do                    command.Command
 		answered, transferred string
 	}{
-		{"beside older servers", &command.SetLevel{Level: 6}, "n1.node", "db.service n1.node web.service"},
-		{"all servers are new", &command.SetLevel{Level: catalog.LevelReverseNames}, "n1.node", "n1.node"},
+		{"at first", &command.SetLevel{Level: catalog.Level}, "n1.node", "n1.node"},
 		{"the node moves away", moveTo("10.0.0.9"), "db.service web.service", "db.service web.service"},
 		{"the node returns", moveTo("10.0.0.1"), "n1.node", "n1.node"},
 	} {

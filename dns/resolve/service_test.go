@@ -365,7 +365,7 @@ func TestStandBy(t *testing.T) {
 	}
 }
 
-// A secondary keeps a stand-by's address until all servers know the rule. Then it must get a new serial and a whole zone.
+// An old release has sent a stand-by's address to secondaries. After an upgrade they must get a new serial and a whole zone.
 func TestStandByInTransfers(t *testing.T) {
 	s := dnstest.Catalog(t, `
 		node n1 10.0.0.1
@@ -389,9 +389,9 @@ func TestStandByInTransfers(t *testing.T) {
 		serial, _ = s.Snapshot().ZoneSerial()
 		return addresses, serial
 	}
-	before, was := raise(catalog.LevelAddresses - 1)
-	after, is := raise(catalog.LevelAddresses)
-	if _, incremental := s.ZoneJournal().Since(was); before != 2 || after != 1 || is == was || incremental {
-		t.Errorf("%d addresses at serial %d, %d at %d, incremental: %t", before, was, after, is, incremental)
+	_, was := raise(catalog.LevelAddresses - 1)
+	after, is := raise(catalog.MinLevel)
+	if _, incremental := s.ZoneJournal().Since(was); after != 1 || is == was || incremental {
+		t.Errorf("the serial goes from %d to %d, with %d addresses, incremental: %t", was, is, after, incremental)
 	}
 }

@@ -98,7 +98,6 @@ func (d *decoder) structure(to reflect.Value, schema *objectSchema, v *hujson.Va
 		}
 		seen[f.name] = m
 		many, several := schema.plural(f, &m.Value)
-		before := len(d.problems)
 		switch {
 		case m.Value.Value.Kind() == 'n':
 		case f.table == nil && d.isUnsetDuration(to.FieldByIndex(f.index).Type(), &m.Value):
@@ -111,21 +110,6 @@ func (d *decoder) structure(to reflect.Value, schema *objectSchema, v *hujson.Va
 		default:
 			d.value(to.FieldByIndex(f.index), &m.Value, here)
 		}
-		if len(d.problems) > before {
-			d.ignoreIfLenient(m, here, before)
-		}
-	}
-}
-
-// ignoreIfLenient replaces the problems of a member, which start at index first, with a warning if [Options.Lenient] allows.
-func (d *decoder) ignoreIfLenient(m *hujson.ObjectMember, at path, first int) {
-	if d.opts.Lenient == nil || !isEmpty(&m.Value) || !d.opts.Lenient(foreignKey(m, at)) {
-		return
-	}
-	d.warn(m.Value.StartOffset, at, "is empty and ignored: %s", d.problems[first].Message)
-	d.problems = d.problems[:first]
-	if d.opts.Positions != nil {
-		delete(d.opts.Positions.offsets, at.folded)
 	}
 }
 

@@ -16,9 +16,6 @@ type Options struct {
 	File bool
 	// Former, if not nil, translates renamed keys. It is asked about each unknown key before Known.
 	Former func(key ForeignKey) (now Former, known bool)
-	// Lenient is asked about a key whose value is empty (see [ForeignKey]) and cannot be decoded. If it returns true, the
-	// key counts as absent and gets a warning instead of a problem. It may be nil.
-	Lenient func(key ForeignKey) bool
 	// Warn, if not nil, receives input that works but should be written differently.
 	Warn func(Problem)
 	// StringAsList lets a string stand for the list that has only this string.
@@ -141,7 +138,7 @@ func (d *decoder) report(offset int, at path, format string, args ...any) {
 	d.add(d.problem(offset, at, format, args...))
 }
 
-// tolerate reports a problem that earlier releases accepted.
+// tolerate reports a problem that does not keep an agent from starting.
 func (d *decoder) tolerate(offset int, at path, format string, args ...any) {
 	p := d.problem(offset, at, format, args...)
 	p.Tolerated = true

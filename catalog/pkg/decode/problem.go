@@ -16,7 +16,7 @@ type Problem struct {
 	Column  int    // in characters, from 1
 	Key     string // path such as "services[0].check.interval"; empty: the document itself
 	Message string
-	// Tolerated marks input that earlier releases accepted. An agent still starts with it.
+	// Tolerated marks input that is probably a mistake, but with which an agent still starts.
 	Tolerated bool `json:"-"`
 }
 

@@ -68,7 +68,7 @@ func TestCheckRefusesARestartAmongOldServers(t *testing.T) {
 }
 
 func TestCheckRefusesARememberedLowLevel(t *testing.T) {
-	cfg := &config.Config{}
+	cfg := &config.Config{Origin: &config.Origin{}}
 	cfg.DataDir = t.TempDir()
 	cfg.Server = true
 	if err := os.WriteFile(filepath.Join(cfg.DataDir, "kept-level.9"), nil, 0o600); err != nil {

@@ -17,7 +17,6 @@ import (
 func TestInvitationsOfOtherKinds(t *testing.T) {
 	const (
 		create     = "POST /v1/operator/enrolment/invitations"
-		revoke     = "DELETE /v1/operator/enrolment/invitation/i1"
 		shortLived = create + ` <- {"Role":"client","RevokeAfter":60000000000}`
 		datacenter = create + ` <- {"Role":"datacenter","Datacenter":"ams"}`
 	)
@@ -30,15 +29,6 @@ func TestInvitationsOfOtherKinds(t *testing.T) {
 		{
 			Args: "invite create -datacenter ams", Responses: responses{create: `200 {"Text": "text", "Datacenter": "ams", "MaxUses": 1}`},
 			Requests: datacenter, Stdout: "text\n", Stderr: "datacenter ams, uses 0/1",
-		},
-		// The leader runs an earlier release.
-		{
-			Args: "invite create -revoke-after 1m", Responses: responses{create: `200 {"ID": "i1", "Text": "text"}`, revoke: "200 true"},
-			Requests: shortLived + "\n" + revoke, Stderr: "needs a newer version of muster on every server", Code: 1,
-		},
-		{
-			Args: "invite create -datacenter ams", Responses: responses{create: `400 Role: "datacenter" is neither server nor client`},
-			Requests: datacenter, Stderr: "needs a newer version of muster on every server", Code: 1,
 		},
 		{Args: "invite create -revoke-after 0s", Stderr: "too short for a restart", Code: 2},
 		{Args: "invite create -datacenter ams -uses 2", Stderr: "-datacenter goes only with -ttl", Code: 2},

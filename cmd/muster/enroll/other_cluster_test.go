@@ -29,8 +29,6 @@ func TestOnlyAManagementTokenOfTheJoinedClusterStaysInUse(t *testing.T) {
 	}{
 		{"the gossip key was copied to a second cluster", new(false), "old", false},
 		{"the cluster has changed its gossip key", new(true), "new", true},
-		{"older servers with the same key", nil, "old", true},
-		{"older servers with another key", nil, "new", false},
 	} {
 		conf, err := openDirectory(newMachine(t, map[string]string{"tokens/management.token": "secret"}).dir, 0o700)
 		if err != nil {

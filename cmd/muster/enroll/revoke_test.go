@@ -22,7 +22,7 @@ func TestRevocationRepeatsItsSteps(t *testing.T) {
 
 	for _, e := range []consoletest.Example{
 		{
-			Responses: map[string]string{peers: s2Leads, revoke: "500 " + lost},
+			Responses: map[string]string{peers: s2Leads, revoke: "500/outcome_unknown " + lost},
 			Requests:  peers + strings.Repeat("\n"+revoke, 4),
 			Stderr:    "run `muster host revoke s1` again, on a host other than s1: the agent answered 500: " + lost,
 		},

@@ -81,7 +81,7 @@ func TestOperatorAutopilotHealth(t *testing.T) {
 		{"ID":"id-2","Name":"n2","Address":"10.0.0.2:8300","SerfStatus":"failed","LastContact":"-1ns","StableSince":"2026-11-01T12:00:01Z"},
 		{"ID":"id-3","Name":"n3","Address":"10.0.0.3:8300","SerfStatus":"alive","LastContact":"9ms","Healthy":true,"StableSince":"2026-11-01T12:00:02Z"}]`
 	for _, e := range []consoletest.Example{
-		{Args: "operator autopilot health", Responses: map[string]string{health: `200 {"Healthy":true,"FailureTolerance":1,` + servers + `}`}, Requests: health, Code: 1, Stdout: `
+		{Args: "operator autopilot health", Responses: map[string]string{health: `429 {"Healthy":false,"FailureTolerance":1,` + servers + `}`}, Requests: health, Code: 1, Stdout: `
 Healthy:            false
 Failure Tolerance:  1
 

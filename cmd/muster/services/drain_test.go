@@ -88,12 +88,7 @@ func TestADrainThatEndsEarly(t *testing.T) {
 			Responses: map[string]string{web: started, checks: row + `"DrainOver": true}]`},
 			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
 		},
-		"an agent of 0.5.0 says that in the notes": {
-			Args: "drain -service web", Requests: web + "\n" + checks,
-			Responses: map[string]string{web: started, checks: row + notes + "}]"},
-			Code:      1, Stdout: `Service "web"` + waiting, Stderr: "drain again",
-		},
-		"the notes of a current agent decide nothing": {
+		"the notes decide nothing": {
 			Args: "drain -service web", Requests: web + "\n" + checks,
 			Responses: map[string]string{web: started, checks: row + notes + `, "DrainOver": false}]`},
 			Stdout:    success,

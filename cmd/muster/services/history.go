@@ -65,7 +65,7 @@ func (s *commandSet) history(c *cli.Context) error {
 	}
 	h, err := agent.History(c.Context, which, console.Query(c))
 	if err != nil {
-		return explainMissingHistory(err)
+		return err
 	}
 	return s.ShowWithAdvice(c, h, func(w, advice io.Writer) {
 		printHistory(w, advice, h, which, now)
@@ -83,13 +83,6 @@ func serviceHint(service string) string {
 		return fmt.Sprintf(" `why %s` shows the service as it is. For a node, use -node; for an instance, name its service.", service)
 	}
 	return ""
-}
-
-func explainMissingHistory(err error) error {
-	if client.IsNotFound(err) {
-		return fmt.Errorf("this agent or its server keeps no history; upgrade them: %w", err)
-	}
-	return err
 }
 
 // timeFlag parses a flag as timeHelp says. It returns zero if the flag is not set.

@@ -80,15 +80,14 @@ func TestHistoryCommands(t *testing.T) {
 	at := time.Date(2020, 1, 2, 3, 12, 30, 0, time.UTC).Local().Format(time.DateTime)
 	for _, e := range []consoletest.Example{
 		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {"Braked": true, "Doubts": ["a gap"], "Instances": [
-			{"Node": "n1", "ID": "w1", "Status": "warning", "Why": "slow", "Registration": {"Address": "192.0.2.1", "Port": 80, "Tags": ["V1"]}},
-			{"Node": "n1", "ID": "w2", "Status": "passing", "Registration": {"Address": "192.0.2.2"}},
-			{"Node": "n2", "ID": "w3", "Status": "maintenance", "Why": "kernel", "By": {"Accessor": "d1"}, "Registration": {"Address": "192.0.2.3", "Tags": ["v1"]}},
+			{"Node": "n1", "ID": "w1", "Status": "warning", "Verdict": "healthy", "Why": "slow", "Registration": {"Address": "192.0.2.1", "Port": 80, "Tags": ["V1"]}},
+			{"Node": "n1", "ID": "w2", "Status": "passing", "Verdict": "not-selected", "Registration": {"Address": "192.0.2.2"}},
+			{"Node": "n2", "ID": "w3", "Status": "maintenance", "Verdict": "maintenance", "Why": "kernel", "By": {"Accessor": "d1"}, "Registration": {"Address": "192.0.2.3", "Tags": ["v1"]}},
 			{"Node": "n2", "ID": "w4", "Status": "unknown", "Why": "dropped"},
-			{"Node": "n3", "ID": "w5", "Status": "critical", "Why": "refused", "Kept": true},
-			{"Node": "n3", "ID": "w6", "Status": "deregistered"}]}`}, Stdout: `
+			{"Node": "n3", "ID": "w5", "Status": "critical", "Verdict": "brake", "Why": "refused", "Kept": true},
+			{"Node": "n3", "ID": "w6", "Status": "deregistered", "Verdict": "deregistered"}]}`}, Stdout: `
 v1.web.service.consul. at ` + at + `: 1 of 5 instances healthy, 1 kept in DNS by a guard
 This is not certain: a gap.
-This is not certain: the server runs an older release, which ignores failures within the second, only_passing and when_all_critical.
 
      Instance  Node  Address    Port  Status        Tags  Why
 in   w1        n1    192.0.2.1  80    warning       V1    slow
@@ -118,7 +117,6 @@ An agent whose dns_config.only_passing differs from the servers' may have answer
 		{Args: "why web -at night", Stderr: `-at: "night" is no time`, Code: 2},
 		{Args: "history web -key app/", Stderr: "-key cannot be combined", Code: 2},
 		{Args: "history -key /app/", Requests: "GET /v1/history?key=app%2F&limit=200", Responses: map[string]string{"GET /v1/history?key=app%2F&limit=200": `200 {"Ends": "2999-01-01T00:00:00Z"}`}, Stderr: "No events match.\n"},
-		{Args: "history web", Requests: "GET /v1/history?limit=200&service=web", Responses: map[string]string{"GET /v1/history?limit=200&service=web": "404 not found"}, Stderr: "keeps no history", Code: 1},
 	} {
 		t.Run(e.Args, func(t *testing.T) { e.Check(t, program) })
 	}

@@ -26,7 +26,7 @@ func TestWhy(t *testing.T) {
 					"Checks": [{"CheckID": "_node_maintenance", "OfNode": true, "Status": "critical", "Against": true, "ModifyIndex": 18, "Notes": "new disk", "Output": "", "Since": "2026-11-23T10:00:00Z", "OrBefore": true}]}
 			]}],
 		"Message": {"Sent": 2}, ` + whyAgent + `}`
-	alias := `200 {"Name": "a.service.consul.", "Type": "A", "Rcode": "NOERROR", "Answer": ["x", "y"], "Recursors": ["192.0.2.53"], "Stale": true,
+	alias := `200 {"Name": "a.service.consul.", "Type": "A", "Rcode": "NOERROR", "Answer": ["x", "y"], "Stale": true,
 		"Names": [{"Name": "a.service.consul.", "Zone": "consul.", "ReadAs": "service \"a\""}, {"Name": "b.service.consul.", "Zone": "consul.", "ReadAs": "service \"b\""}],
 		"Message": {"Sent": 1, "Limit": 1232, "Truncated": true}, "Agent": {"Node": "n1", "Datacenter": "dc1", "CopyOf": "us", "Ready": true, "Index": 42, "Age": "1m0s"}}`
 	near := `200 {"Name": "near.service.consul.", "Type": "A", "Rcode": "NOERROR", "Answer": ["x"],
@@ -131,10 +131,9 @@ a.service.consul. A: NOERROR, 2 records
 Read as:   service "a"
 Alias to:  b.service.consul.
 
-Read as:    service "b"
-Recursors:  192.0.2.53 get all other queries; muster why does not ask them
-Message:    1 of 2 records fit into 1232 octets; TC is set, so clients ask again over TCP
-Agent:      n1 in dc1, from its copy of the catalog of us, last known to be current 1m0s ago: stale
+Read as:  service "b"
+Message:  1 of 2 records fit into 1232 octets; TC is set, so clients ask again over TCP
+Agent:    n1 in dc1, from its copy of the catalog of us, last known to be current 1m0s ago: stale
 `},
 		{Args: "why f", Responses: map[string]string{"GET /v1/dns/explain?name=f": flapping}, Requests: "GET /v1/dns/explain?name=f", Code: 1, Stdout: `
 f. A: NXDOMAIN

@@ -1,7 +1,7 @@
 // The list of nodes and the page of one node.
 
 import { Answers } from "./answers.js";
-import { access, find, follow, get, noResults, shownOf } from "./api.js";
+import { access, follow, get, noResults, shownOf } from "./api.js";
 import { causesOn } from "./catalog.js";
 import { claimMark, claimReasons } from "./claims.js";
 import { datacenter } from "./datacenter.js";
@@ -30,7 +30,7 @@ class Peers {
     this.#app = app;
     this.refresh = coalesce(300, async () => {
       try {
-        const silent = await find("/v1/health/not-reporting?stale", this.#stop.signal); // older servers lack the route
+        const silent = await get("/v1/health/not-reporting?stale", this.#stop.signal);
         this.#notReporting = new Set(silent?.map((name) => name.toLowerCase()));
         this.#self = (await app.self()).Config.NodeName.toLowerCase();
         this.members = new Map((await get("/v1/agent/members", this.#stop.signal)).map((m) => [m.Name.toLowerCase(), m]));

@@ -95,7 +95,7 @@ export class Timeline {
       this.list.set([]);
       this.#past = null;
       this.body.hidden = true;
-      this.#say("bad", error.status === 404 ? "There is no timeline: this agent or its servers run an older version." : `The timeline cannot be read. ${error.message}`);
+      this.#say("bad", `The timeline cannot be read. ${error.message}`);
     }
     this.#loading = false;
   }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/api"
 	"muster/cmd/muster/console"
 )
 
@@ -34,7 +35,7 @@ func Program(commands ...func(*console.Console) *cli.Command) console.Program {
 type Example struct {
 	Args      string // without the program's name; see SplitArgs
 	Stdin     string
-	Responses map[string]string // from "METHOD URI" to "STATUS BODY"; other requests get status 500
+	Responses map[string]string // from "METHOD URI" to "STATUS BODY" or "STATUS/ERROR-CODE BODY"; other requests get status 500
 	Requests  string            // one per line, followed by " <- BODY" if there is a body
 	Stdout    string            // all of it; leading newlines are ignored
 	Stderr    string            // a substring; if empty, stderr must be empty
@@ -129,6 +130,11 @@ func NewAgent(t *testing.T, responses map[string]string) *Agent {
 		}
 		a.Requests = append(a.Requests, line)
 		w.Header().Set("X-Consul-Index", "7")
+		status, cause, hasCause := strings.Cut(status, "/")
+		if hasCause {
+			w.Header().Set(api.ErrorHeader, cause)
+		}
+
 		code, err := strconv.Atoi(status)
 		if err != nil {
 			code = http.StatusServiceUnavailable

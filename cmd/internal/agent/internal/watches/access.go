@@ -129,7 +129,6 @@ func (a Agent) readAs(ctx context.Context, secret string, p watch.Plan, index ui
 	if strings.HasSuffix(missing, api.DownPolicyRemark) {
 		return nil, 0, errDownPolicy
 	}
-
 	if missing != "" {
 		return nil, at, &hiddenError{missing}
 	}

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"muster/catalog/acl"
-	"muster/catalog/acl/needs"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/watch"
@@ -22,7 +21,6 @@ const (
 	full   = "full"
 	empty  = "empty"  // there really is nothing
 	hidden = "hidden" // empty, with the header that names the missing rules
-	silent = "silent" // hidden by a server of 0.8.0, so that only the local catalog tells
 	gone   = "gone"   // the token is unknown
 	cutOff = "cutOff" // hidden by down_policy
 )
@@ -58,12 +56,6 @@ func fakeAgent(answers map[string]string, sent *[]string) Agent {
 		Tokens: func() acl.AgentTokens {
 			return acl.AgentTokens{Default: "default", ConfigFileServiceRegistration: "host"}
 		},
-		MissingRules: func(secret string, _ []needs.Need) (string, error) {
-			if answers[secret] == silent {
-				return "RULES", nil
-			}
-			return "", nil
-		},
 	}
 }
 
@@ -84,7 +76,6 @@ func TestRead(t *testing.T) {
 		{"the host's token stands in", nodes, answers{"default": hidden, "host": full}, "default host", "[1]"},
 		{"the host's token may find nothing", nodes, answers{"default": hidden, "host": empty}, "default host", "[]"},
 		{"neither token sees anything", nodes, answers{"default": hidden, "host": hidden}, "default host", "skipped"},
-		{"with older servers", nodes, answers{"default": silent, "host": full}, "default host", "[1]"},
 		{"an unknown token is an error", nodes, answers{"default": gone, "host": full}, "default", "failed"},
 		{"down_policy is no reason to use the host's token", nodes, answers{"default": cutOff, "host": full}, "default", "failed"},
 
@@ -93,7 +84,6 @@ func TestRead(t *testing.T) {
 		{"keys need their own", config.Watch{Plan: watch.Plan{Type: "keyprefix", Prefix: "/"}}, answers{"default": hidden, "host": full}, "default", "skipped"},
 
 		{"another datacenter never gets the host's token", remote, answers{"default": hidden, "host": full}, "default", "skipped"},
-		{"local policies do not judge another datacenter", remote, answers{"default": silent}, "default", "[]"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var sent []string
