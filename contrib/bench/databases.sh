@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures how soon a failing database is out of DNS, and what its check costs, next to the recipe of 0.6.0. A client
+# Measures how soon a failing database is out of DNS, and what its check costs, next to a script or tcp check. A client
 # probes, and the server is asked. Each time is the median and the maximum of the rounds.
 # Usage: [PRODUCTS='postgres mariadb redis'] [ROUNDS=5] contrib/bench/databases.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../test/lib.sh"
@@ -78,6 +78,6 @@ done
 row() { printf '%-28s %-16s %s\n' "$@"; }
 seconds() { sort -n "$1" | awk '{ all[NR] = $1 / 1000 } END { printf "%.2f (%.2f)", all[int((NR + 1) / 2)], all[NR] }'; }
 
-row "$product" 'database check' 'recipe of 0.6.0'
+row "$product" 'database check' 'script or tcp check'
 for fault in killed frozen stopping; do row "  $fault: seconds until out" "$(seconds native-$fault)" "$(seconds recipe-$fault)"; done
 row '  ms of CPU a second' "$(printf %.1f "$(<native-cpu)")" "$(printf %.1f "$(<recipe-cpu)")"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The recipe of 0.6.0 for MariaDB.
+# A script check of MariaDB, and the manual's warning about tcp checks.
 
 # The server blocks only hosts that have a name, and never loopback.
 remote=192.0.2.1

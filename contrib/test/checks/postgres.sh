@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The recipe of 0.6.0 for PostgreSQL.
+# A script check of PostgreSQL, and the manual's settings for PgBouncer.
 
 programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 mount -t tmpfs -o mode=755 tmpfs /etc/postgresql # psql would take the port from this machine's clusters

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# The recipe of 0.6.0 for Redis.
+# A tcp check of Redis, and the guides' checks while Redis loads its data.
 
 run_redis() {
   spawn redis redis-server --dir "$tmp" --save '' --repl-diskless-sync-delay 0 "$@"

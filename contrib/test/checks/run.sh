@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the checks of the manual against real programs, in a cluster from `muster init`. Clients probe, and the server is asked.
-# The databases have the recipes of 0.6.0 here, and those of the manual in ../databases.
+# The databases have the checks of testdata/script-recipes.md here, and the built-in ones in ../databases.
 # Usage: [PARTS='postgres mariadb redis hold web https'] contrib/test/checks/run.sh [MUSTER-BINARY]
 #
 # The parts mostly wait, so they run side by side. Each has its own cluster, network and /run.

@@ -6,7 +6,7 @@
 . "$repo/contrib/test/systemd/manual.sh"
 unset "${!PG@}" "${!MYSQL_@}"
 
-released_recipes=$repo/contrib/test/checks/testdata/released-recipes.md
+script_recipes=$repo/contrib/test/checks/testdata/script-recipes.md
 
 # --- A host like that of a package: the agent has a user of its own, and the databases have their usual sockets
 
@@ -45,8 +45,8 @@ change_services() {
 # filled fills in the placeholders of the manual for the client a.
 filled() { sed "s/ADDRESS/${ip[a]}/; s/CHECK_SECRET/secret/"; }
 
-# save_password FILE: runs the block of a released recipe that writes a check's password. This script is root already.
-save_password() { block_with "$released_recipes" sh "$1" | filled | sed 's/sudo //' | sh -e; }
+# save_password FILE: runs the block of a recipe that writes a check's password. This script is root already.
+save_password() { block_with "$script_recipes" sh "$1" | filled | sed 's/sudo //' | sh -e; }
 
 # recipe HEADING LANGUAGE: prints the first block of code in that language below a heading of the manual.
 recipe() {
@@ -54,5 +54,5 @@ recipe() {
     $0 ~ "^#+ " heading "$" { below = 1 }
     inside && /^```/ { exit }
     inside { print }
-    below && $0 == fence { inside = 1 }' "$repo/contrib/docs/use/services.md" "$released_recipes" | filled | grep .
+    below && $0 == fence { inside = 1 }' "$repo/contrib/docs/use/services.md" "$script_recipes" | filled | grep .
 }
