@@ -77,8 +77,6 @@ contrib/package/dependencies.sh "${programs[@]}" >"$OUT/doc/dependencies.txt"
 # In the package, README stands beside the manual, and the developers' pages are missing.
 sed -E 's#\]\(contrib/docs/#](#g; s#\]\(LICENSE\)#](copyright)#g; s#\[([^]]*)\]\((contrib/[^)]*)\)#\1 (\2 in the source)#g' \
   README.md >"$OUT/doc/README.md"
-# The steps for old releases are not part of the manual, but an operator who has only the package needs them too.
-sed 's#](\.\./docs/#](#g' contrib/package/older-upgrades.md >"$OUT/doc/older-upgrades.md"
 
 mkdir "$OUT/doc/examples"
 cp -r contrib/example "$OUT/doc/examples/services"

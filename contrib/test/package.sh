@@ -83,7 +83,6 @@ for f in bind/consul.conf dnsmasq/consul.conf unbound/consul.conf systemd-resolv
   ansible/muster.yml ansible/tasks/enroll.yml cloud-init/user-data.yml; do
   [ -e "/usr/share/doc/muster/examples/$f" ] || fail "no example $f"
 done
-[ -s /usr/share/doc/muster/older-upgrades.md ] || fail 'the steps for older releases are missing'
 # Links in the manual must point into the package.
 while IFS=: read -r page link; do
   link=${link#']('}
