@@ -64,7 +64,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # upgrades start from the commits of earlier releases
+          fetch-depth: 0 # upgrades start from the commit of the last release
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -34,7 +34,6 @@
 #
 # MUSTER and RELEASE name programs to measure instead of builds of this tree and of the last release. Consul is $CONSUL, or
 # comes from PATH or conda-forge. An empty RELEASE or CONSUL leaves that program out. After a failure, data and logs are kept.
-# RELEASE must be 0.4.0 or later, because it gets checks without an interval.
 . "$(dirname "$0")/../test/lib.sh"
 keep_logs=yes
 setup ''

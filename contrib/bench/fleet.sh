@@ -3,7 +3,7 @@
 #
 #   contrib/bench/fleet.sh [-quiet 1m] [-settle 30s] [-writes 100] [-members N] [-followers 1000] [-instances N] [-json FILE] [-help for more]
 #
-# Builds muster from this tree, and an earlier release from git. Each runs a cluster of three servers and
+# Builds muster from this tree, and the last release from git. Each runs a cluster of three servers and
 # two clients as processes of this machine (Linux; addresses of 127.24.0.0/16), both at the same time. Prints a table of
 #
 #   CPU       CPU time during an idle minute, in percent of one core, and once more for
@@ -54,22 +54,19 @@ if [ "${1:-}" = -peers ]; then
 fi
 build ./contrib/bench/fleet
 
-release=46c727c
 case ${1:-} in
   -agents)
     RELEASED=${RELEASED:-none}
     set -- "$@" -consul "${CONSUL:-}"
     ;;
   -hosts)
-    release=$last_release
     set -- -settle 70s -quiet 3m "$@" -consul "${CONSUL:-}"
     ;;
   -enrolled)
-    release=$last_release
     set -- -agents 100 -parts pause,changes -settle 20s "$@"
     ;;
 esac
-RELEASED=${RELEASED:-$(program_of_release "$release")}
+RELEASED=${RELEASED:-$(program_of_release "$last_release")}
 [ "$RELEASED" != none ] || RELEASED=''
 
 supervise "$tmp/build/fleet" -muster "$MUSTER" -released "$RELEASED" -dir "$tmp/agents" "$@"

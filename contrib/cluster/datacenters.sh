@@ -20,8 +20,8 @@
 #   -stay      keeps everything running until Ctrl-C, and runs only the named PARTs.
 #              `ip netns exec dcs-eu muster members` queries an agent.
 #
-# MUSTER names a binary to use instead of a build of this tree. MUSTER_US names another one for datacenter us, to test mixed
-# releases: all parts except "left" pass with 46c727c there. After a failure, the last line says where data and logs are kept.
+# MUSTER names a binary to use instead of a build of this tree. MUSTER_US names another one for datacenter us, such as the
+# last release. After a failure, the last line says where data and logs are kept.
 . "$(dirname "$0")/../test/lib.sh"
 
 stay='' parts=()
@@ -241,13 +241,11 @@ locks() {
 us_server() { on "$1" 1 members -wan -format json | jq -r '.[] | select(.Tags.dc == "us") | "\(.Addr) \(.Status)"'; }
 
 moved() {
-  local limit=10
-  [ -z "${MUSTER_US:-}" ] || limit=60 # an earlier release waits until its old address is declared dead
   for at in 10.66.2.3 10.66.2.1; do
     signal_and_wait INT "${pid[us1]}"
     server us -bind $at
-    for dc in eu ap; do await_match $limit "$dc uses the new address of us1" "$at 1" us_server $dc; done
-    await_match $limit 'eu reaches it there' '"10.*' http eu 1 GET '/v1/status/leader?dc=us'
+    for dc in eu ap; do await_match 10 "$dc uses the new address of us1" "$at 1" us_server $dc; done
+    await_match 10 'eu reaches it there' '"10.*' http eu 1 GET '/v1/status/leader?dc=us'
   done
 }
 

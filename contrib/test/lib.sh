@@ -158,19 +158,17 @@ require_node() {
 # build PACKAGE...: builds Go programs into $tmp/build. The flags are those of a release, so that all builds share cached objects.
 build() { CGO_ENABLED=0 go build -C "$repo" -trimpath -o "$tmp/build/" "$@"; }
 
-# The commit of the last release.
+# The commit of the last release. No script builds an earlier one: contrib/test/stored has their data instead.
 # shellcheck disable=SC2034 # for the scripts that source this file
-last_release=ec667fbc
+last_release=40ce8272
 
 # build_release COMMIT DIR: unpacks a release from the history into a new directory, and builds DIR/muster.
-# Releases up to 0.5.0 pin raft 1.8.0, which the project must not use. So they get raft and go-metrics as in this tree's go.mod.
 build_release() {
   mkdir -p "$2"
   git -C "$repo" archive "$1" | tar -C "$2" -x || return
+  has_no 'hashicorp/raft v1\.8\.0' "$2/go.mod" || fail "$1 pins raft 1.8.0; see \"Building an earlier release\""
 
-  go mod edit -require github.com/hashicorp/raft@v1.7.3 \
-    -replace github.com/hashicorp/go-metrics=github.com/hashicorp/go-metrics@v0.6.0 "$2/go.mod" || return
-  CGO_ENABLED=0 go build -C "$2" -mod=mod -trimpath -o muster ./cmd/muster
+  CGO_ENABLED=0 go build -C "$2" -trimpath -o muster ./cmd/muster
 }
 
 # program_of_release COMMIT: prints the path of a release's program. It builds that from the history, once for each $BUILD_DIR.

@@ -6,7 +6,7 @@ setup "$@"
 . "$repo/contrib/test/lib/packages.sh"
 
 build_packages
-build_old_packages
+build_old_package
 # These only fill Go's build cache.
 go vet -C contrib/test/compat ./...
 go test -C contrib/test/compat/prometheus -c -o /dev/null .

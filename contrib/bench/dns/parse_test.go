@@ -77,7 +77,7 @@ func TestReceiveTime(t *testing.T) {
 }
 
 func TestListening(t *testing.T) {
-	log := "INF listening protocol=dns addr=127.0.0.1:43175\nINF listening protocol=http address=127.0.0.1:396"
+	log := "INF listening protocol=dns address=127.0.0.1:43175\nINF listening protocol=http address=127.0.0.1:396"
 	if dns, http := listening(log, "dns"), listening(log, "http"); dns != 43175 || http != 0 {
 		t.Errorf("dns %d, http %d of a log that is half written", dns, http)
 	}

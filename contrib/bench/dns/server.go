@@ -116,10 +116,9 @@ func startMuster(o options, dir string, _ names.Set) (*server, error) {
 	return s, nil
 }
 
-var listens = regexp.MustCompile(`(?m)listening protocol=(\S+) addr(?:ess)?=127\.0\.0\.1:(\d+)$`)
+var listens = regexp.MustCompile(`(?m)listening protocol=(\S+) address=127\.0\.0\.1:(\d+)$`)
 
-// listening returns the port of a protocol from muster's log, or 0 if it is not logged yet. It also reads the logs of
-// older releases.
+// listening returns the port of a protocol from muster's log, or 0 if it is not logged yet.
 func listening(log, protocol string) int {
 	whole := log[:strings.LastIndexByte(log, '\n')+1]
 	for _, m := range listens.FindAllStringSubmatch(whole, -1) {

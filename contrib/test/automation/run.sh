@@ -24,9 +24,8 @@ step 'an image with sshd and cloud-init, and the packages of this tree and of th
 spawn image make_image automation bookworm --include=python3-apt,xz-utils,openssh-server,cloud-init,systemd-resolved \
   --customize-hook='echo "datasource_list: [NoCloud]" >"$1/etc/cloud/cloud.cfg.d/99-seed-only.cfg"'
 image=$!
-releases=("$last_release")
 build_packages
-build_old_packages
+build_old_package
 wait $image || fail 'the image'
 
 # The parts cloud_init and limited use the cluster of the part before them.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh
-# Takes a server and a client without bind_addr from the release c9809584 through the upgrade, more addresses, and a
+# Takes a server and a client without bind_addr from the last release through the upgrade, more addresses, and a
 # reboot with a late lease. A program on each host calls getaddrinfo all the time. run.sh sources it.
 
 declare -A lease=([server1]=10.77.0.11 [web1]=10.77.0.21)
@@ -50,10 +50,10 @@ add_unit() {
   on "$1" systemctl -q enable --now "$2"
 }
 
-step 'a server and a client of the release c9809584'
+step 'a server and a client of the last release'
 boot server1 12 --ip "${lease[server1]}"
 boot web1 13 --ip "${lease[web1]}"
-for host in server1 web1; do on $host sh -c 'dpkg -i /packages/old/c9809584/*.deb' >/dev/null; done
+for host in server1 web1; do on $host sh -c "dpkg -i /packages/old/$last_release/*.deb" >/dev/null; done
 on server1 muster init | grep ^muster1_ | sed -n 2p | on web1 muster enroll
 
 # The service is on neither host, so that it stays in DNS while a host is down.
@@ -81,7 +81,7 @@ done
 all_have_their_lease
 no_lookup_failed
 
-step "Docker's bridge comes before the upgrade, so the old agents could not restart"
+step "Docker's bridge comes before the upgrade, so the new agents start on hosts with two addresses"
 for host in server1 web1; do
   add_unit $host docker0 <<'UNIT'
 [Unit]

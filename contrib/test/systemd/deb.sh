@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the deb, starting with an upgrade from each earlier release. run.sh runs it inside a container.
+# Tests the deb, starting with an upgrade from the last release. run.sh runs it inside a container.
 . "$(dirname "$0")/host.sh"
 
 logged_error() { journalctl -u muster -p err --no-pager | has "$1"; }
@@ -9,68 +9,55 @@ purge() { dpkg --purge muster >/dev/null 2>&1; }
 socket_links() { find /etc/systemd/system /run/systemd/system -name muster-dns.socket; }
 new_link=/etc/systemd/system/muster.service.wants/muster-dns.socket
 
-# start_release DEB JSON-MEMBERS UNIT...: installs an earlier release, and enables and starts the units.
-start_release() {
-  local unit
-  dpkg -i "$1" >/dev/null
-  configure "$2"
-  for unit in "${@:3}"; do systemctl -q enable --now "$unit"; done
-}
-
-stop_frees_the_port() {
-  systemctl stop muster
-  await 30 'a stop frees the port' port_is_free
-}
-
-for old in /packages/old/*/*.deb; do
-  [ -e "$old" ] || continue # run.sh has reported the missing releases
-  step "upgrade from ${old#/packages/old/}"
-  start_release "$old" "$(service 80)" muster-dns.socket muster
-  is 192.0.2.80 query_web
-  muster kv put color blue >/dev/null
-
-  without_outage install_new
-  [ "$(muster kv get color)" = blue ] || fail 'the upgrade lost the state'
-  is $new_link socket_links
-  stop_frees_the_port
-  purge
-done
-
-# This is the last release whose socket belongs to sockets.target, and the first that stores its sockets in systemd.
-old=$(echo /packages/old/c9809584/*.deb)
+old=$(echo "/packages/old/$last_release"/*.deb)
 go_back() { dpkg -i "$old" 2>/dev/null; }
 
+# start_release JSON-MEMBERS UNIT...: installs the last release, and enables and starts the units.
+start_release() {
+  local unit
+  dpkg -i "$old" >/dev/null
+  configure "$1"
+  for unit in "${@:2}"; do systemctl -q enable --now "$unit"; done
+}
+
+# link_to_sockets_target /etc|/run: gives the socket the link that it had up to 0.2.0, which the package must replace.
+link_to_sockets_target() {
+  mkdir -p "$1/systemd/system/sockets.target.wants"
+  ln -s /usr/lib/systemd/system/muster-dns.socket "$1/systemd/system/sockets.target.wants/"
+  systemctl daemon-reload
+  systemctl start muster-dns.socket
+}
+
+step 'upgrade with the socket unit, and back'
+start_release "$(service 80)" muster-dns.socket muster
+is 192.0.2.80 query_web
+muster kv put color blue >/dev/null
+
+without_outage install_new
+[ "$(muster kv get color)" = blue ] || fail 'the upgrade lost the state'
+is $new_link socket_links
+
+go_back >/dev/null
+is 192.0.2.80 query_web
+is $new_link socket_links
+
+install_new >/dev/null
+systemctl stop muster
+await 30 'a stop frees the port' port_is_free
+purge
+
 step 'upgrade with "dns": 53, and back'
-start_release "$old" "\"ports\": {\"dns\": 53}, $(service 80)" muster
+start_release "\"ports\": {\"dns\": 53}, $(service 80)" muster
 is 192.0.2.80 query_web
 without_outage install_new
 is '' socket_links
 without_outage go_back
 purge
 
-step 'upgrade with the socket unit, and back'
-start_release "$old" "$(service 80)" muster-dns.socket muster
-install_new >/dev/null
-go_back >/dev/null
-is 192.0.2.80 query_web
-is "$new_link /etc/systemd/system/sockets.target.wants/muster-dns.socket" socket_links
-
-step 'an upgrade opens a socket that has hit its start limit'
-systemctl stop muster
-hits_start_limit() {
-  systemctl restart muster-dns.socket || true
-  [ "$(property muster-dns.socket Result)" = start-limit-hit ]
-}
-await 60 'the socket hits its start limit' hits_start_limit
-systemctl start --job-mode=ignore-requirements muster
-port_is_free || fail 'the old release has opened the socket again'
-install_new >/dev/null
-is 192.0.2.80 query_web
-purge
-
 step 'an upgrade keeps a socket that runs but is not enabled'
-start_release "$old" "$(service 80)"
-systemctl start muster-dns.socket muster
+start_release "$(service 80)"
+link_to_sockets_target /run
+systemctl start muster
 is 192.0.2.80 query_web
 without_outage install_new
 is enabled-runtime systemctl is-enabled muster-dns.socket
@@ -79,17 +66,22 @@ purge
 is '' socket_links
 
 step 'an agent that only the socket has started is enabled by the upgrade'
-start_release "$old" "$(service 80)" muster-dns.socket
+start_release "$(service 80)"
+link_to_sockets_target /etc
 is 192.0.2.80 query_web
 without_outage install_new
 is enabled systemctl is-enabled muster
 purge
 
-step 'an upgrade starts no agent that is stopped'
-start_release "$old" "$(service 80)" muster-dns.socket
+step 'a cold upgrade replaces the link of the socket, and starts no agent'
+start_release "$(service 80)"
+link_to_sockets_target /etc
 install_new >/dev/null
+is $new_link socket_links
 await 30 'the socket closes' port_is_free
 is inactive property muster ActiveState
+systemctl start muster
+is 192.0.2.80 query_web
 purge
 
 step 'a removal warns if resolv.conf names only muster'

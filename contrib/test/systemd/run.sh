@@ -22,14 +22,14 @@ run_inside() {
   podman rm -f -t 0 "$1" >/dev/null
 }
 
-step 'images of Debian with systemd, and the packages of this tree and of earlier releases'
+step 'images of Debian with systemd, and the packages of this tree and of the last release'
 programs='systemd-resolved,jq,rpm,dnsmasq-base'
 spawn debian12 make_image 12 bookworm --include=$programs
 debian12=$!
 spawn debian13 make_image 13 trixie --include=$programs
 debian13=$!
 build_packages
-build_old_packages
+build_old_package
 wait $debian12 || fail 'the image of Debian 12'
 wait $debian13 || fail 'the image of Debian 13'
 

@@ -1,6 +1,9 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, primary.sh and rolling.sh
 # Every agent of an enrolled cluster is upgraded under load, and goes back with all that was written.
 # That needs max_level only if the new program has a higher level.
+#
+# run.sh does not run this until the tree has a higher level than the last release. single_primary stands for the
+# feature of the new level here, so replace it with a feature of that level.
 
 kept_level() {
   start_old_cluster

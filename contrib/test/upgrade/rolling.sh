@@ -181,11 +181,7 @@ take_client_back() {
   add_service c2 db
   switch c2 old
   is 0 count_rivals
-  if [ "$old_level" -lt 10 ]; then
-    await_match 60 'the leader removes the key that the old agent does not know' '*but not on ledger on c2' unprotected s1
-  else
-    is '' unprotected s1
-  fi
+  is '' unprotected s1
   expect_same_primary
   is "${ip[c1]} ${ip[c2]}" query c2 db.service
   is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit

@@ -2,8 +2,6 @@
 # The programs of Kubernetes, and the images of the machines and the pods. No image is pulled.
 
 kubernetes_version=1.34.3
-# The release whose manifest the upgrade starts from.
-old_version=0.9.0 old_commit=ec667fbc
 
 # Every node has this directory as /share, and imports the images in it.
 share=$tmp/share
@@ -40,12 +38,12 @@ build_images() {
   import_root tools
 
   mkdir "$tmp/old-tree"
-  git archive $old_commit contrib/{cluster,kubernetes,package} | tar -C "$tmp/old-tree" -x
-  old_program=$(program_of_release $old_commit)
-  build_muster_image $old_version "$tmp/old-tree" "$old_program"
+  git archive "$last_release" contrib/{cluster,kubernetes,package} | tar -C "$tmp/old-tree" -x
+  old_program=$(program_of_release "$last_release")
+  build_muster_image old "$tmp/old-tree" "$old_program"
   build_muster_image new "$repo" "$MUSTER"
 
-  for name in pause:test tools:test muster:$old_version muster:new; do
+  for name in pause:test tools:test muster:old muster:new; do
     podman save -q -o "$share/${name/:/-}.tar" "localhost/$name"
   done
   wait $job || fail 'the image of the machines'
