@@ -165,6 +165,24 @@ func recordFailures(pools []*Pool) func() []string {
 	}
 }
 
+func TestGossipDecidesWhetherAnOldMemberIsReached(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server), network.agent("old", func(c *Config) { c.Level = 0 }))
+
+		ended, cancel := context.WithCancel(t.Context())
+		cancel() // no ping can be answered in time
+		if !pools[0].Reach(ended, "old") {
+			t.Error("the live member is not reached")
+		}
+
+		stop(t, pools[1])
+		awaitStatus(t, pools[0], "old", Failed)
+		if pools[0].Reach(ended, "old") {
+			t.Error("the dead member is reached")
+		}
+	})
+}
+
 // All members learn of a verdict at once.
 func TestDeclareFailed(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
