@@ -13,7 +13,7 @@ describe_cluster() {
   jq -R 'split("\t") | {Host: .[0], Name: .[1], Type: .[2], Code: .[3], Records: .[4:]}' "$tmp/dns.tsv" >"$tmp/dns.json"
 
   local invitation=''
-  if has_host s2; then invitation=$(<"$tmp/invitation"); fi
+  if is_enrolled; then invitation=$(<"$tmp/invitation"); fi
 
   jq -n --arg commit "$commit" --arg root "$tmp" --arg token "$management" --arg invitation "$invitation" \
     --slurpfile hosts "$tmp/hosts.json" --slurpfile http "$tmp/http.json" --slurpfile dns "$tmp/dns.json" \
@@ -28,10 +28,10 @@ await_quiet() {
     is 192.0.2.80 query $host web-late.service
     is "${ip[c1]}" query $host probed-early.service
     is "${ip[c1]}" query $host probed-late.service
-    if since 5; then is "${ip[c1]}" query $host primary.ledger-late.service; fi
-    if has_host s4; then is "${ip[c2]}" query $host far-late.service.dc2; fi
+    is "${ip[c1]}" query $host primary.ledger-late.service
+    if is_enrolled; then is "${ip[c2]}" query $host far-late.service.dc2; fi
   done
-  if has_host s4; then is 192.0.2.80 query c2 web-late.service.dc1; fi
+  if is_enrolled; then is 192.0.2.80 query c2 web-late.service.dc1; fi
   sleep 3
 }
 
@@ -53,17 +53,16 @@ ask_http() {
   for path in agent/services agent/checks 'kv/?recurse' catalog/services event/list; do get c1 "/v1/$path"; done
   get s1 /v1/agent/services
   get s1 /v1/operator/autopilot/configuration
-  if since 4; then get s1 "/v1/history?service=db-early&until=$early_end"; fi
+  get s1 "/v1/history?service=db-early&until=$early_end"
 
-  if since 3; then
-    for path in dns/keys dns/records operator/dnssec/keys; do get s1 "/v1/$path"; done
-  fi
-  if since 5; then get s1 /v1/holds; fi
-  if has_acls; then ask_about_acls; fi
-  if has_host s2; then
+  for path in dns/keys dns/records operator/dnssec/keys; do get s1 "/v1/$path"; done
+  get s1 /v1/holds
+
+  if is_enrolled; then
+    ask_about_acls
     for path in hosts invitations ca; do get s1 "/v1/operator/enrolment/$path"; done
+    ask_across_datacenters
   fi
-  if has_host s4; then ask_across_datacenters; fi
 }
 
 # ask_server HOST reads from the server's own state, because one server loads a snapshot and the others replay the log.
@@ -77,9 +76,7 @@ ask_server() {
 ask_about_acls() {
   local path round
   for path in tokens policies roles policy/name/read-early policy/name/read-late; do get s1 "/v1/acl/$path"; done
-  if since 5; then
-    for path in auth-method/jwt-early auth-method/jwt-late binding-rules; do get s1 "/v1/acl/$path"; done
-  fi
+  for path in auth-method/jwt-early auth-method/jwt-late binding-rules; do get s1 "/v1/acl/$path"; done
 
   for round in early late; do
     get c1 /v1/kv/early/plain "${secret[$round]}"
@@ -110,7 +107,7 @@ ask_dns() {
   local host round name
   for host in s1 c1; do
     resolve $host from-file.service.consul A
-    if since 3; then resolve $host consul DNSKEY; fi
+    resolve $host consul DNSKEY
 
     for round in early late; do
       for name in {web,blue.web,db,probed,repaired,removed,on-server}-$round.service outside-$round.node \
@@ -119,19 +116,15 @@ ask_dns() {
       done
       resolve $host "web-$round.service.consul" SRV
 
-      if since 3; then
-        resolve $host "printer.$round.consul" A
-        resolve $host "printer.$round.consul" TXT
-      fi
-      if since 5; then
-        resolve $host "primary.ledger-$round.service.consul" A
-        resolve $host "held-$round.service.consul" A
-      fi
-      if has_host s4; then resolve $host "far-$round.service.dc2.consul" A; fi
+      resolve $host "printer.$round.consul" A
+      resolve $host "printer.$round.consul" TXT
+      resolve $host "primary.ledger-$round.service.consul" A
+      resolve $host "held-$round.service.consul" A
+      if is_enrolled; then resolve $host "far-$round.service.dc2.consul" A; fi
     done
   done
 
-  if has_host s4; then
+  if is_enrolled; then
     resolve c2 far-late.service.consul A
     resolve c2 web-late.service.dc1.consul A
   fi

@@ -9,8 +9,6 @@ put() {
 }
 create() { api "$2" "$3" -X PUT -d "$4" | jq -er ".$1"; }
 
-has_acls() { [ -n "$management" ]; }
-
 # write_once writes the settings of which a cluster has only one.
 write_once() {
   configure c1 service '"service": {"name": "from-file", "port": 81, "tags": ["file"]}'
@@ -18,7 +16,7 @@ write_once() {
   put s1 /v1/operator/autopilot/configuration '{"CleanupDeadServers": true, "LastContactThreshold": "900ms",
     "MaxTrailingLogs": 321, "ServerStabilizationTime": "1s"}'
 
-  if since 3; then await 30 'DNSSEC is enabled' put s1 /v1/operator/dnssec '{"Action": "enable"}'; fi
+  await 30 'DNSSEC is enabled' put s1 /v1/operator/dnssec '{"Action": "enable"}'
 }
 
 # write_round NAME writes each kind of data, with NAME in its names. The round "early" ends up in a snapshot of raft,
@@ -31,11 +29,14 @@ write_round() {
   write_queries "$1"
   put s1 "/v1/event/fire/$1" payload
 
-  if since 3; then write_records "$1"; fi
-  if since 5; then write_roles_and_holds "$1"; fi
-  if has_acls; then write_acls "$1"; fi
-  if has_host s2; then at s1 invite create -uses 3 -service "web-$1" -ttl 48h >"$tmp/invitation"; fi
-  if has_host s4; then write_in_dc2 "$1"; fi
+  write_records "$1"
+  write_roles_and_holds "$1"
+
+  if is_enrolled; then
+    write_acls "$1"
+    at s1 invite create -uses 3 -service "web-$1" -ttl 48h >"$tmp/invitation"
+    write_in_dc2 "$1"
+  fi
 }
 
 write_keys() {
@@ -115,10 +116,8 @@ END
 }
 
 write_roles_and_holds() {
-  local single_primary=''
-  if since 10; then single_primary=', "SinglePrimary": true'; fi
   register c1 "ledger-$1" "\"DNS\": {\"AddressLimit\": 2},
-    \"TagRules\": [{\"Tag\": \"primary\", \"Exclusive\": true, \"Check\": $(probe)$single_primary}]"
+    \"TagRules\": [{\"Tag\": \"primary\", \"Exclusive\": true, \"Check\": $(probe), \"SinglePrimary\": true}]"
   is "${ip[c1]}" query s1 "primary.ledger-$1.service"
 
   register c1 "held-$1"
@@ -140,7 +139,7 @@ write_acls() {
   accessor=$(create AccessorID s1 /v1/acl/token '{"Description": "deleted"}')
   api s1 "/v1/acl/token/$accessor" -X DELETE -o /dev/null
 
-  if since 5; then write_auth_method "$1"; fi
+  write_auth_method "$1"
 }
 
 write_auth_method() {

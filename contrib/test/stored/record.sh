@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Records the data of a release for TestDataOfRelease in cmd/internal/agent. README.md describes the result.
-# Usage: contrib/test/stored/record.sh VERSION COMMIT. Needs root. CLUSTERS=open records only that cluster.
+# Usage: contrib/test/stored/record.sh VERSION COMMIT. Needs root.
 . "$(dirname "$0")/../lib.sh"
 [ $# = 2 ] || fail "usage: $0 VERSION COMMIT"
 version=$1
-commit=$2
+commit=$(git -C "$repo" rev-parse --short=8 "$2^{commit}")
+out=$repo/cmd/internal/agent/testdata/releases
+[ ! -e "$out/$version-enrolled.tar.bz2" ] || fail "$version is recorded already"
 
 require dig:bind9-dnsutils nsupdate:bind9-dnsutils jq:jq curl:curl ip:iproute2 openssl:openssl bzip2:bzip2
 make_tmp
@@ -23,10 +25,7 @@ hostname recorder
 ip=([s1]=10.0.0.1 [s2]=10.0.0.2 [s3]=10.0.0.3 [s4]=10.0.0.4 [c1]=10.0.0.11 [c2]=10.0.0.12)
 for address in "${ip[@]}"; do ip address add "$address/32" dev lo; done
 settings='"leave_on_terminate": false'
-out=$repo/cmd/internal/agent/testdata/releases
-
-level=$(git grep -h '^const Level = ' "$commit" -- catalog | tr -dc 0-9) || level=0
-since() { [ "$level" -ge "$1" ]; }
+level=$(git show "$commit:catalog/lineage.go" | sed -n 's/^const Level = //p')
 
 # An open cluster has one server and one client.
 start_open() {
@@ -37,22 +36,13 @@ start_open() {
       \"bind_addr\": \"${ip[$host]}\", \"client_addr\": \"${ip[$host]}\", \"retry_join\": [\"${ip[s1]}\"]"
   done
   configure s1 server '"server": true, "bootstrap_expect": 1'
-
-  if [ "$level" = 3 ]; then # it has ACLs, but no enrolment
-    management=$(</proc/sys/kernel/random/uuid)
-    for host in "${hosts[@]}"; do
-      configure "$host" acl "\"acl\": {\"enabled\": true, \"default_policy\": \"deny\",
-        \"tokens\": {\"initial_management\": \"$management\", \"agent\": \"$management\", \"dns\": \"$management\",
-          \"config_file_service_registration\": \"$management\"}}"
-    done
-  fi
   start_hosts
 }
 
 # An enrolled cluster has three servers and a client in dc1, and a server and a client in dc2.
 start_enrolled() {
   local host
-  hosts=(s1 s2 s3 c1)
+  hosts=(s1 s2 s3 s4 c1 c2)
   for host in s1 s2 s3; do configure $host autopilot '"autopilot": {"server_stabilization_time": "1s"}'; done
 
   set_up s1 init >"$tmp/s1.out"
@@ -63,8 +53,6 @@ start_enrolled() {
   add_host c1 "$(invitation_from s1 2)"
   is 3 count_voters
 
-  since 5 || return 0
-  hosts+=(s4 c2)
   add_host s4 "$(at s1 invite create -datacenter dc2)"
   add_host c2 "$(invitation_from s4 2)"
   await 60 'dc2 copies the tokens of dc1' api s4 /v1/acl/token/self
@@ -83,6 +71,7 @@ add_host() {
 
 count_voters() { api s1 /v1/operator/raft/configuration | jq '[.Servers[] | select(.Voter)] | length'; }
 has_host() { [[ " ${hosts[*]} " == *" $1 "* ]]; }
+is_enrolled() { [ -n "$management" ]; }
 
 start_hosts() {
   local host
@@ -92,7 +81,7 @@ start_hosts() {
     await 60 "$host has a leader" api "$host" '/v1/catalog/nodes?consistent'
     is "${ip[$host]}" query s1 "$host.node.$(datacenter_of "$host")"
   done
-  [ "$level" = 0 ] || is "$level" level_at s1
+  is "$level" level_at s1
 }
 level_at() { api "$1" /v1/agent/self | jq -r .Stats.catalog.level; }
 
@@ -150,11 +139,9 @@ record_cluster() {
   api s1 /v1/snapshot -o "$kept/saved.snap"
   stop_hosts
 
-  mkdir -p "$out"
   tar -C "$kept" --sparse --sort=name --owner=0 --group=0 --numeric-owner -c . | bzip2 >"$out/$version-$1.tar.bz2"
   rm -r "$kept" "$tmp"/[sc][0-9]*
   du -h "$out/$version-$1.tar.bz2"
 }
 
-since 4 || CLUSTERS=open
-for cluster in ${CLUSTERS:-open enrolled}; do record_cluster "$cluster"; done
+for cluster in open enrolled; do record_cluster "$cluster"; done
