@@ -185,7 +185,14 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 }
 
 // reportACLMode passes on the ACL mode that a server announces, before any row of its feed is read.
+//
+// A server that is not ready does not speak for the cluster. It may be an empty one without ACLs that has joined by
+// mistake, and a client that has lost the real servers would then show its saved catalog to anybody.
 func (c *feedClient) reportACLMode(resp *http.Response) {
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return
+	}
+
 	text := resp.Header.Get(modeHeader)
 	if c.f.cfg.Announced != nil && text != "" {
 		c.f.cfg.Announced(acl.ParseMode(text))

@@ -428,3 +428,20 @@ func TestFeedOfAServerThatIsTooOld(t *testing.T) {
 		t.Errorf("got %v, want %v", err, view.ErrOldServer)
 	}
 }
+
+func TestOnlyAReadyServerAnnouncesItsACLMode(t *testing.T) {
+	for _, ready := range []bool{true, false} {
+		c := newCluster(t, 1)
+		c.nodes[0].ready.Store(ready)
+
+		announced := false
+		f := c.agent(nil, func(cfg *ForwarderConfig) { cfg.Announced = func(acl.Mode) { announced = true } })
+		if body, err := f.Feed(t.Context(), "", 0, false); err == nil {
+			body.Close()
+		}
+
+		if announced != ready {
+			t.Errorf("a server with ready=%t: its mode is passed on: %t", ready, announced)
+		}
+	}
+}

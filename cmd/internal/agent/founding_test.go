@@ -66,6 +66,10 @@ func TestDevServersStayOutOfARealCluster(t *testing.T) {
 		client := c.startJoining(t, setup{name: "c1", dataDir: t.TempDir(), client: true}, "s1")
 		c.awaitStable()
 		c.startJoining(t, setup{name: "empty"}, "s1").logged("a -dev server cannot vote beside s1")
+		time.Sleep(10 * time.Second)
+		if used := client.node.ServerAddrs(); len(used) != 1 {
+			t.Errorf("beside an empty -dev server, the client uses %v, want only s1", used)
+		}
 
 		// These two are a cluster, and outnumber the real one.
 		c.startJoining(t, setup{name: "d1"})
