@@ -19,11 +19,8 @@ func checkRelease(cfg *config.Config) error {
 	if cfg.DataDir == "" {
 		return nil
 	}
-	if cfg.Server {
-		start := maxlevel.Start{Dir: cfg.DataDir, Setting: cfg.MaxLevel}
-		if err := start.Check(); err != nil {
-			return err
-		}
+	if err := checkMaxLevel(cfg); err != nil {
+		return err
 	}
 
 	var old []string
@@ -42,6 +39,22 @@ func checkRelease(cfg *config.Config) error {
 	slices.Sort(old)
 	return fmt.Errorf("the agent would get no updates, because these servers run a release that is too old for this one: %s. To upgrade, %s",
 		strings.Join(old, ", "), catalog.TooOldRemedy)
+}
+
+// checkMaxLevel returns an error if a server is meant to stay below the lowest level of this release.
+func checkMaxLevel(cfg *config.Config) error {
+	if !cfg.Server {
+		return nil
+	}
+
+	// A server that runs forgets its limit when the level rises. While it remembers a low one, the other servers are still
+	// at that level, whatever the files say, and would exchange no raft traffic with this release.
+	remembered := maxlevel.Start{Dir: cfg.DataDir}
+	if err := remembered.Check(); err != nil && isRunning(cfg) {
+		return err
+	}
+
+	return maxlevel.Start{Dir: cfg.DataDir, Setting: cfg.MaxLevel}.Check()
 }
 
 // isRunning reports whether something listens on the agent's gossip port.

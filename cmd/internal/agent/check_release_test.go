@@ -68,14 +68,32 @@ func TestCheckRefusesARestartAmongOldServers(t *testing.T) {
 }
 
 func TestCheckRefusesARememberedLowLevel(t *testing.T) {
-	cfg := &config.Config{Origin: &config.Origin{}}
-	cfg.DataDir = t.TempDir()
-	cfg.Server = true
-	if err := os.WriteFile(filepath.Join(cfg.DataDir, "kept-level.9"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	scenario(t)
+	running := int(startPool(t, gossip.Config{Name: "s1", Level: catalog.MinLevel}).Addr().Port())
 
-	if err := CheckRestart(cfg); err == nil || !strings.Contains(err.Error(), "max_level of 9, which is too low") {
-		t.Errorf("got %v, want an error about max_level", err)
+	for _, c := range []struct {
+		name     string
+		port     int
+		maxLevel int
+		refused  bool
+	}{
+		{"the key is deleted", freshPort(t), 0, true},
+		{"the key is raised for a cold upgrade", freshPort(t), catalog.MinLevel, false},
+		{"the key is raised, but the running cluster has not risen", running, catalog.MinLevel, true},
+	} {
+		cfg := &config.Config{Origin: &config.Origin{}}
+		cfg.DataDir = t.TempDir()
+		cfg.Server = true
+		cfg.MaxLevel = c.maxLevel
+		cfg.BindAddr = netip.MustParseAddr("127.0.0.1")
+		cfg.Ports.SerfLAN = c.port
+		if err := os.WriteFile(filepath.Join(cfg.DataDir, "kept-level.9"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		err := CheckRestart(cfg)
+		if refused := err != nil && strings.Contains(err.Error(), "max_level of 9, which is too low"); refused != c.refused {
+			t.Errorf("%s: got %v, want refused=%t", c.name, err, c.refused)
+		}
 	}
 }

@@ -40,5 +40,6 @@ func (s Start) Check() error {
 	}
 
 	return fmt.Errorf("this server remembers a max_level of %d, which is too low for this release. When you need no rollback, "+
-		"set max_level to %d on all servers, because deleting the key is not enough", limit, catalog.MinLevel)
+		"set max_level to %d on all servers, because deleting the key is not enough. "+
+		"If the servers run, reload them, and wait until the level has risen", limit, catalog.MinLevel)
 }
