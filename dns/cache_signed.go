@@ -29,7 +29,7 @@ func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) 
 func (b *builder) resolveSignedFrom(q resolve.Question, view resolve.View) (a resolve.Answer, ok bool) {
 	signed, rng := signedQuestion(q), b.h.rng // randomness only affects the order
 	a = b.set.resolver.ResolveTracked(signed, view, rng, b.deps)
-	due := unsigned{question: signed, index: view.Snapshot.Index}
+	due := unsigned{index: view.Snapshot.Index}
 	s := resolve.Signer{Resolver: b.set.resolver, View: view, Rand: rng, Deps: b.deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
 		return b.cachedSignature(set, &due)
 	}}

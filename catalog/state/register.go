@@ -326,7 +326,7 @@ func applyDeregister(t *tx, c *command.Deregister) (command.Result, error) {
 		}
 	case c.CheckID != "":
 		k := t.check(c.Node, c.CheckID)
-		if t.belongsToHold(k) { // older agents try to remove it, and an error would delay their other writes
+		if t.belongsToHold(k) { // old logs have such commands, and they did not fail
 			return command.Result{}, nil
 		}
 		if k != nil {

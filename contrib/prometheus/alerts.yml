@@ -168,8 +168,7 @@ groups:
           or on (job, cluster, instance) muster_raft_is_leader
           or on (job, cluster, instance) (muster:was_leader and on (job, cluster, instance) up == 0)
 
-      # The name of each agent's host, also while the agent is down. Summaries look it up. As a label it would start each
-      # alert anew when an agent is upgraded from 0.4.0, which does not export it.
+      # The name of each agent's host, also while the agent is down. Summaries look it up.
       - record: muster:host
         expr: muster_agent_info or on (job, cluster, instance) (muster:host and on (job, cluster, instance) up == 0)
 

@@ -17,8 +17,6 @@ import (
 type Muster struct {
 	Check    catalog.CheckDefinition // further keys of each check
 	Settings health.Settings
-	// BelowLevel9 drops the cause of a late check, as such a cluster and a client of 0.5.0 do.
-	BelowLevel9 bool
 }
 
 // checkMetrics is shared, because a registry takes longer to build than an incident to play.
@@ -75,9 +73,7 @@ func (c *checkRows) report(checkID string, res health.Result) error {
 	row := &c.rows[n]
 	row.Status = res.Status
 	row.Condition = res.Condition
-	if !c.BelowLevel9 {
-		row.LateCause = res.LateCause
-	}
+	row.LateCause = res.LateCause
 
 	now := c.host.now()
 	if row.Status != was.Status && now >= 0 {

@@ -39,11 +39,10 @@ func TestTables(t *testing.T) {
 		}
 	}
 
-	fmt.Fprintln(out, "goal\tmuster\tat most\tbelow level 9")
+	fmt.Fprintln(out, "goal\tmuster\tat most")
 	for _, g := range goals {
 		current := g.mean(t, *tableSeed, *tableSize, Muster{}.Play)
-		older := g.mean(t, *tableSeed, *tableSize, Muster{BelowLevel9: true}.Play)
-		printRow(out, g.name, current, g.atMost, older)
+		printRow(out, g.name, current, g.atMost)
 	}
 }
 
