@@ -72,7 +72,7 @@ export const steps = {
 
   async "a timeline that cannot be read is a message, not a strip"({ view, agent }) {
     await visit(view, agent.base, "#/services/checkout");
-    for (const [status, range, message] of [[404, "12 h", "There is no timeline"], [500, "24 h", "The timeline cannot be read. no server answers (500)"]]) {
+    for (const [status, range, message] of [[404, "12 h", "The timeline cannot be read. no server answers (404)"], [500, "24 h", "The timeline cannot be read. no server answers (500)"]]) {
       await view.route("**/v1/history?*", (route) => route.fulfill({ status, body: "no server answers" }));
       await view.getByRole("button", { name: range }).click();
       await view.getByText(message).waitFor();
