@@ -119,8 +119,8 @@ slow_job=$!
 step 'variables that may hold secrets'
 run plain -p 8081:80 -e SERVICE_PASSWORD_DB=hush -e SERVICE_USER=hush -e SERVICE_PUBLIC_KEY=k shop:1
 is public_key=k meta shop
-run named -p 8082:80 -e SERVICE_NAME=named -e SERVICE_ROLE_KEY=hush -e SERVICE_REGION=eu -e SERVICE_TEXT=$'a\nb' -l SERVICE_KEY=label shop:1
-is 'key=label region=eu' meta named
+run named -p 8082:80 -e SERVICE_NAME=named -e SERVICE_HMAC=hush -e SERVICE_LICENSE=hush -e SERVICE_PUBLIC_TEXT=$'a\nb' -l SERVICE_KEY=label shop:1
+is key=label meta named
 has 'SERVICE_PASSWORD_DB.*containers.meta_variables' "$tmp/agent.log" || fail 'the log does not name the variable'
 has_no hush "$tmp/agent.log" || fail 'the log has a secret'
 remove plain named
