@@ -33,6 +33,10 @@ func TestAgentWrites(t *testing.T) {
 		{service, `{"Name":"web","Token":"x","Whatever":{"a":1}}`, 200, "", []string{"Name:web"}},
 		{check, `{"Name":"c","script_args":["/bin/true"],"Interval":1000000000,"service_id":"web"}`, 200, "", []string{"Name:c", "Args:[/bin/true]", "Interval:1s", "ServiceID:web"}},
 
+		// A check that has only a name is updated and removed by that name.
+		{"/v1/agent/check/pass/up%0A", "", 200, "", []string{`ttl up\n passing`}},
+		{"/v1/agent/check/deregister/up%0A", "", 200, "", []string{`deregister check up\n`}},
+
 		// A registration that is meant to have a check must have one.
 		{service, `{"Name":"web","Check":{"HTTPS":"/health"}}`, 400, "check.HTTPS: unknown key, so the service would have no check", nil},
 		{service, `{"Name":"web","Check":{"Path":"/health","Interval":"1s"}}`, 400, "check.Path", nil},
