@@ -29,6 +29,14 @@ func ServicesIn(policy acl.Policy) (services []string) {
 	return services
 }
 
+// AllowsPrefix reports whether a policy lets a host register the services with some prefix, which no list of names covers.
+func AllowsPrefix(policy acl.Policy) bool {
+	rules, _ := acl.ParseRules(policy.Rules) // rules that do not parse allow nothing
+	return slices.ContainsFunc(rules, func(r acl.Rule) bool {
+		return r.Resource == acl.Service && r.Prefix && r.Level == acl.Write
+	})
+}
+
 // ServicesAfter returns what the invitation lets a host register. None means any service. former is its row before a
 // return, or nil. A return widens nothing, because an operator may have narrowed the host's policy.
 func (i *Invitation) ServicesAfter(former *Host) ([]string, error) {

@@ -21,13 +21,17 @@ func LastHolder(snap *state.Snapshot, node string) *enrolment.Host {
 // ServicesOf returns the services that the last holder of a node name may register. None means any service. A host's
 // policy says so, with the changes of operators. A revocation moves the limit into the host's row. One below
 // [catalog.LevelHosts] did not, and has left only the invitation.
+//
+// known is false if no list of names expresses the limit.
 func ServicesOf(snap *state.Snapshot, node string) (services []string, known bool) {
 	h := LastHolder(snap, node)
 	if h == nil {
 		return nil, true
 	}
+
 	services = h.Services
-	if policy, exists := snap.ACL().Policy(h.Policy); exists {
+	policy, exists := snap.ACL().Policy(h.Policy)
+	if exists {
 		services = enrolment.ServicesIn(policy)
 	} else if len(services) == 0 {
 		if i := snap.Invitation(h.Invitation); i != nil {
@@ -35,8 +39,12 @@ func ServicesOf(snap *state.Snapshot, node string) (services []string, known boo
 		}
 		return nil, h.Invitation == "" // the first server has no limit
 	}
+
 	if slices.Equal(services, []string{enrolment.AnyService}) {
 		return nil, true
 	}
-	return services, len(services) > 0
+	if len(services) == 0 || enrolment.AllowsPrefix(policy) {
+		return nil, false
+	}
+	return services, true
 }

@@ -113,6 +113,10 @@ await 30 'the new host registers a service' register new db
 is "${ip[new]}" query own db.service
 refused "lacks permission 'service:write'" as_host new services register -name other
 await_match 0 'its successor inherits the limit' '*services db,*' own invite create -node new
+policy=$(own acl token list -format json | jq -r '.[] | select(.Description == "enrolled host new") | .Policies[0].ID')
+own acl policy update -id "$policy" -rules 'node "new" { policy = "write" } service_prefix "d" { policy = "write" }' >/dev/null
+refused 'write -service none' own invite create -node new
+await_match 0 'a limit by prefix needs -service' '*services none,*' own invite create -node new -service none
 refused 'have not enrolled' own tls ca replace
 refused 'holds the state of a cluster' env MUSTER_INVITATION="$servers" "$MUSTER" enroll -config-dir "$tmp/own.d"
 own invite create -role server -node own 2>/dev/null | "$MUSTER" enroll -config-dir "$tmp/own.d" >/dev/null
