@@ -15,16 +15,24 @@ const aclPath = "/v1/acl/"
 type ACLRows[T any] struct {
 	client    *Client
 	one, many string // singular and plural, as used in paths
+	// unchanged returns the query parameter with which an update requires that a row is still as it was read.
+	unchanged func(T) (name, value string)
 }
 
 // Tokens gives access to tokens. Their ID is the accessor ID.
-func (c *Client) Tokens() ACLRows[acl.Token] { return ACLRows[acl.Token]{c, "token", "tokens"} }
+func (c *Client) Tokens() ACLRows[acl.Token] {
+	return ACLRows[acl.Token]{c, "token", "tokens", func(t acl.Token) (string, string) { return ifHash(t.Hash) }}
+}
 
 // Policies gives access to policies.
-func (c *Client) Policies() ACLRows[acl.Policy] { return ACLRows[acl.Policy]{c, "policy", "policies"} }
+func (c *Client) Policies() ACLRows[acl.Policy] {
+	return ACLRows[acl.Policy]{c, "policy", "policies", func(p acl.Policy) (string, string) { return ifHash(p.Hash) }}
+}
 
 // Roles gives access to roles.
-func (c *Client) Roles() ACLRows[acl.Role] { return ACLRows[acl.Role]{c, "role", "roles"} }
+func (c *Client) Roles() ACLRows[acl.Role] {
+	return ACLRows[acl.Role]{c, "role", "roles", func(r acl.Role) (string, string) { return ifHash(r.Hash) }}
+}
 
 // List returns all rows. Policies are listed without their rules.
 func (r ACLRows[T]) List(ctx context.Context, q Query) ([]T, error) {

@@ -9,12 +9,14 @@ import (
 
 // AuthMethods gives access to auth methods. Their ID is their name, and lists omit their Config.
 func (c *Client) AuthMethods() ACLRows[acl.AuthMethod] {
-	return ACLRows[acl.AuthMethod]{c, "auth-method", "auth-methods"}
+	unchanged := func(m acl.AuthMethod) (string, string) { return ifIndex(m.ModifyIndex) }
+	return ACLRows[acl.AuthMethod]{c, "auth-method", "auth-methods", unchanged}
 }
 
 // BindingRules gives access to binding rules.
 func (c *Client) BindingRules() ACLRows[acl.BindingRule] {
-	return ACLRows[acl.BindingRule]{c, "binding-rule", "binding-rules"}
+	unchanged := func(r acl.BindingRule) (string, string) { return ifIndex(r.ModifyIndex) }
+	return ACLRows[acl.BindingRule]{c, "binding-rule", "binding-rules", unchanged}
 }
 
 // ListOfMethod returns the tokens or binding rules of an auth method, or all rows for "".

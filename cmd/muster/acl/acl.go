@@ -17,11 +17,14 @@ import (
 )
 
 // commandSet implements the commands of this package.
-type commandSet struct{ *console.Console }
+type commandSet struct {
+	*console.Console
+	read map[string][]byte // see readOnce
+}
 
 // Command returns "muster acl".
 func Command(c *console.Console) *cli.Command {
-	s := &commandSet{c}
+	s := &commandSet{Console: c, read: map[string][]byte{}}
 	return &cli.Command{
 		Name:  "acl",
 		Usage: "manage tokens, policies, roles and auth methods",
@@ -192,4 +195,17 @@ func templateText(t acl.Template, meta bool) string {
 	}
 	text.WriteString("Raw Template:\n" + t.Template)
 	return text.String()
+}
+
+// readOnce is [console.Console.ReadArgument] for an update, which may start over. A pipe would be empty the second time.
+func (s *commandSet) readOnce(argument string) ([]byte, error) {
+	if data, known := s.read[argument]; known {
+		return data, nil
+	}
+
+	data, err := s.ReadArgument(argument)
+	if err == nil {
+		s.read[argument] = data
+	}
+	return data, err
 }

@@ -185,7 +185,8 @@ func (k kind[T]) create(s *commandSet, usage string, flags []cli.Flag, row func(
 	}
 }
 
-// update returns the "update" command. change applies the flags to the object.
+// update returns the "update" command. change applies the flags to the object, and runs again if somebody else has
+// updated the object at the same time.
 func (k kind[T]) update(s *commandSet, description string, flags []cli.Flag, change func(*cli.Context, *client.Client, *T) error) *cli.Command {
 	return &cli.Command{
 		Name: "update", Usage: "change " + k.one(), Description: description,
@@ -195,14 +196,9 @@ func (k kind[T]) update(s *commandSet, description string, flags []cli.Flag, cha
 			if err != nil {
 				return err
 			}
-			row, err := k.rows(agent).Read(c.Context, id, console.Query(c))
+
+			row, err := k.rows(agent).Change(c.Context, id, console.Query(c), func(row *T) error { return change(c, agent, row) })
 			if err != nil {
-				return err
-			}
-			if err := change(c, agent, &row); err != nil {
-				return err
-			}
-			if row, err = k.rows(agent).Update(c.Context, id, row, console.Query(c)); err != nil {
 				return err
 			}
 			return s.showACL(c, row, k.text(row, c.Bool("meta")))

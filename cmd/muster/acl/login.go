@@ -17,7 +17,7 @@ import (
 
 // LoginCommand returns "muster login".
 func LoginCommand(c *console.Console) *cli.Command {
-	s := &commandSet{c}
+	s := &commandSet{Console: c}
 	return &cli.Command{
 		Name:  "login",
 		Usage: "exchange a JWT for a token",
@@ -82,7 +82,7 @@ func (s *commandSet) login(c *cli.Context) error {
 
 // LogoutCommand returns "muster logout".
 func LogoutCommand(c *console.Console) *cli.Command {
-	s := &commandSet{c}
+	s := &commandSet{Console: c}
 	return &cli.Command{
 		Name:        "logout",
 		Usage:       "delete the token of a login",

@@ -70,7 +70,7 @@ func (s *commandSet) changeMethod(c *cli.Context, m *acl.AuthMethod) error {
 	if !c.IsSet("config") {
 		return nil
 	}
-	config, err := s.ReadArgument(c.String("config"))
+	config, err := s.readOnce(c.String("config"))
 	if err != nil {
 		return err
 	}

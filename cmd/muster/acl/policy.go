@@ -57,13 +57,9 @@ func (s *commandSet) changePolicy(c *cli.Context, p *acl.Policy) error {
 	if !c.IsSet("rules") {
 		return nil
 	}
-	p.Rules = c.String("rules")
-	file, named := strings.CutPrefix(p.Rules, "@")
-	if !named && file != "-" {
-		return nil
-	}
-	text, err := s.ReadFile(file)
-	p.Rules = text
+
+	rules, err := s.readOnce(c.String("rules"))
+	p.Rules = string(rules)
 	return err
 }
 

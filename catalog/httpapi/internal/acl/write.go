@@ -27,8 +27,11 @@ func createRow[T any](create func(acl.Tables, T, acl.Fresh) (acl.Change, error))
 	}
 }
 
-// updateRow replaces the row that the path names by the body. If the body has an ID, it must match the path.
-func updateRow[T any](param, field string, id func(*T) *string, update func(acl.Tables, T) (acl.Change, error)) changeFunc {
+// updateRow replaces the row that the path names by the body. If the body has an ID, it must match the path. hash returns
+// the hash of the stored row.
+func updateRow[T any](
+	param, field string, id func(*T) *string, update func(acl.Tables, T) (acl.Change, error), hash func(acl.Tables, string) []byte,
+) changeFunc {
 	return func(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, error) {
 		var in T
 		if err := decodeBody(r, &in); err != nil {
@@ -37,8 +40,27 @@ func updateRow[T any](param, field string, id func(*T) *string, update func(acl.
 		if _, err := idFromPath(r, param, field, id(&in)); err != nil {
 			return acl.Change{}, err
 		}
+
+		if err := requireHash(r, hash(t, *id(&in))); err != nil {
+			return acl.Change{}, err
+		}
 		return update(t, in)
 	}
+}
+
+func hashOfToken(t acl.Tables, accessor string) []byte {
+	token, _ := t.Token(accessor)
+	return token.Hash
+}
+
+func hashOfPolicy(t acl.Tables, id string) []byte {
+	policy, _ := t.Policy(id)
+	return policy.Hash
+}
+
+func hashOfRole(t acl.Tables, id string) []byte {
+	role, _ := t.Role(id)
+	return role.Hash
 }
 
 // idFromPath sets a field of the body to a path parameter, if the route has that. It fails if the two differ.
@@ -67,9 +89,9 @@ func deleteRow(param string, del func(t acl.Tables, id string, by acl.Caller) (a
 
 var (
 	updateToken = updateRow("accessor", "AccessorID", func(t *acl.Token) *string { return &t.AccessorID },
-		func(t acl.Tables, in acl.Token) (acl.Change, error) { return t.UpdateToken(in, time.Now()) })
-	updatePolicy = updateRow("id", "ID", func(p *acl.Policy) *string { return &p.ID }, acl.Tables.UpdatePolicy)
-	updateRole   = updateRow("id", "ID", func(r *acl.Role) *string { return &r.ID }, acl.Tables.UpdateRole)
+		func(t acl.Tables, in acl.Token) (acl.Change, error) { return t.UpdateToken(in, time.Now()) }, hashOfToken)
+	updatePolicy = updateRow("id", "ID", func(p *acl.Policy) *string { return &p.ID }, acl.Tables.UpdatePolicy, hashOfPolicy)
+	updateRole   = updateRow("id", "ID", func(r *acl.Role) *string { return &r.ID }, acl.Tables.UpdateRole, hashOfRole)
 
 	deleteToken = deleteRow("accessor", func(t acl.Tables, id string, by acl.Caller) (acl.Change, error) {
 		return t.DeleteToken(id, by.AccessorID)
