@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/archive"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
@@ -212,5 +213,32 @@ func TestSnapshotsThroughAClientAgent(t *testing.T) {
 	}
 	if !bytes.Equal(before, f.persisted()) {
 		t.Error("restored to another state")
+	}
+}
+
+func TestRestoreNamesTheTokensThatItRevives(t *testing.T) {
+	snapshots := &fakeSnapshots{dir: t.TempDir()}
+	g := newACLAgent(t, func(_ *Config, d *Deps) { d.Snapshots = snapshots })
+	snapshots.state = g.state
+
+	var stolen, plain acl.Token
+	g.manage("PUT", "/v1/acl/token", `{"Description": "ci\nrunner"}`, &plain)
+	g.manage("PUT", "/v1/acl/token", `{"Description": "stolen", "Policies": [{"Name": "global-management"}]}`, &stolen)
+	saved := g.as("manager", "GET", "/v1/snapshot", "").body
+
+	for _, token := range []acl.Token{stolen, plain, g.tokens["expired"]} {
+		g.commit(&command.ChangeACL{Change: acl.Change{DeleteToken: token.AccessorID}})
+	}
+
+	const deletion = ". To delete it, run: muster acl token delete -datacenter dc1 -accessor-id "
+	want := `the restore has brought back the management token "stolen"` + deletion + stolen.AccessorID + "\n" +
+		`the restore has brought back the token "ci\nrunner"` + deletion + plain.AccessorID
+	if r := g.as("manager", "PUT", "/v1/snapshot", saved); r.status != 200 || r.body != want {
+		t.Errorf("got %d %q, want %q", r.status, r.body, want)
+	}
+
+	fresh, _ := newSnapshotFixture(t)
+	if r := fresh.do("PUT", "/v1/snapshot", saved); r.status != 200 || r.body != "" {
+		t.Errorf("a cluster that never had tokens: got %d %q, want no warning", r.status, r.body)
 	}
 }

@@ -128,6 +128,7 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader, current func
 	defer cancel()
 	before, _ := current().Holds()
 	holders := holdersOfRoles(current())
+	tokens := current().ACL()
 	if err := h.Snapshots.Restore(ctx, state); err != nil {
 		return nil, err
 	}
@@ -137,7 +138,9 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader, current func
 		h.Log.Warn("the snapshot is from another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
 	}
 	after, _ := current().Holds()
-	return slices.Concat(warnings, changedHolds(before, after), movedRoles(holders, holdersOfRoles(current()))), nil
+	warnings = append(warnings, changedHolds(before, after)...)
+	warnings = append(warnings, movedRoles(holders, holdersOfRoles(current()))...)
+	return append(warnings, revivedTokens(tokens, current().ACL(), h.Datacenter, time.Now())...), nil
 }
 
 // holdersOfRoles describes the instance that has each exclusive tag, by TAG.SERVICE.
