@@ -127,4 +127,20 @@ mkdir -p /var/lib/muster-switch/consul-data # what a host keeps after "muster co
 echo '{"adopt_consul":"/var/lib/muster-switch/consul-data","ports":{"dns":8600,"http":8500}}' >/etc/muster.d/zz-switch.json
 dpkg --purge muster
 [[ ! -e /etc/muster.d && ! -e /var/lib/muster && ! -e /var/lib/muster-switch ]] || fail 'purge left files behind'
+
+step 'a purge spares the backups, and follows no link'
+dpkg -i "$packages"/*.deb
+mkdir -p /var/lib/muster/{snapshots,raft/snapshots} "$tmp/elsewhere/raft"
+touch /var/lib/muster/snapshots/muster-1.snap /var/lib/muster/snapshots.old
+ln -s "$tmp/elsewhere" /var/lib/muster/link
+dpkg --purge muster >"$tmp/purge.log"
+has 'backups in /var/lib/muster/snapshots stay.*secrets' "$tmp/purge.log" || fail 'the purge does not say that the backups stay'
+check_output 'what the purge leaves' $'snapshots\nsnapshots/muster-1.snap' find /var/lib/muster -mindepth 1 -printf '%P\n'
+
+dpkg -i "$packages"/*.deb
+mv /var/lib/muster/snapshots "$tmp/elsewhere"
+rm -r /var/lib/muster
+ln -s "$tmp/elsewhere" /var/lib/muster
+dpkg --purge muster
+[[ ! -L /var/lib/muster && -d $tmp/elsewhere/raft ]] || fail 'the purge must remove a link, and nothing behind it'
 echo 'packages passed'
