@@ -32,10 +32,11 @@ func TestRedactURL(t *testing.T) {
 		{"punctuation in a name", "/?auth[key]=s3cret", "/?auth[key]=<hidden>"},
 		{"a fragment", "/?a=1#key=s3cret", "/?a=1#key=<hidden>"},
 		{"a parameter without a value", "/?standbyok&token=", "/?standbyok&token="},
-		{"a password", "https://user:p@ss@a:8443/b@c", "https://user:xxxxx@a:8443/b@c"},
+		{"a password", "https://user:p@ss@a:8443/b@c", "https://xxxxx@a:8443/b@c"},
 		{"a port is no password", "http://a:80/b@c", "http://a:80/b@c"},
-		{"a wrong URL", "htp://user:pass@a/%?key=s3cret", "htp://user:xxxxx@a/%?key=<hidden>"},
-		{"the user and the path stay", "http://someone@a/hooks/abcdefgh", "http://someone@a/hooks/abcdefgh"},
+		{"a wrong URL", "htp://user:pass@a/%?key=s3cret", "htp://xxxxx@a/%?key=<hidden>"},
+		{"a key in the place of the user", "http://sk_live_1@a/", "http://xxxxx@a/"},
+		{"the path stays", "http://a/hooks/abcdefgh", "http://a/hooks/abcdefgh"},
 	} {
 		if got := RedactURL(c.url); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)

@@ -32,7 +32,7 @@ func twoWebs(f *fixture) {
 const (
 	jsonNode1 = `{"ID":"40e4a748-2192-161a-0510-9bf59fe950b5","Node":"n1","Address":"10.0.0.1","Datacenter":"dc1",
 		"TaggedAddresses":{"lan":"10.0.0.1"},"Meta":{"rack":"a"},"CreateIndex":1,"ModifyIndex":1}`
-	jsonNode2 = `{"ID":"","Node":"n2","Address":"10.0.0.2","Datacenter":"dc1","TaggedAddresses":{},"Meta":{},"CreateIndex":2,"ModifyIndex":2}`
+	jsonNode2 = `{"ID":"","Node":"n2","Address":"10.0.0.2","Datacenter":"dc1","TaggedAddresses":null,"Meta":{},"CreateIndex":2,"ModifyIndex":2}`
 
 	jsonWeb1 = `{"ID":"web","Service":"web","Tags":["v1","Blue"],"Address":"","TaggedAddresses":{},"Meta":{"version":"2"},"Port":80,
 		"Weights":{"Passing":5,"Warning":2},"EnableTagOverride":false,"Proxy":{"Mode":"","MeshGateway":{},"Expose":{}},"Connect":{},
@@ -61,7 +61,7 @@ const (
 		"ServiceMeta":{"version":"2"},"ServicePort":80,"ServiceSocketPath":"","ServiceEnableTagOverride":false,
 		"ServiceProxy":{"Mode":"","MeshGateway":{},"Expose":{}},"ServiceConnect":{},"CreateIndex":1,"ModifyIndex":1}`
 	jsonFlat2 = `{"ID":"","Node":"n2","Address":"10.0.0.2","Datacenter":"dc1",
-		"TaggedAddresses":{},"NodeMeta":{},"ServiceKind":"","ServiceID":"web-2","ServiceName":"web",
+		"TaggedAddresses":null,"NodeMeta":{},"ServiceKind":"","ServiceID":"web-2","ServiceName":"web",
 		"ServiceTags":["v1"],"ServiceAddress":"10.0.1.2","ServiceTaggedAddresses":{"lan_ipv6":{"Address":"2001:db8::2","Port":8080}},
 		"ServiceWeights":{"Passing":1,"Warning":1},"ServiceMeta":{},"ServicePort":0,"ServiceSocketPath":"","ServiceEnableTagOverride":false,
 		"ServiceProxy":{"Mode":"","MeshGateway":{},"Expose":{}},"ServiceConnect":{},"CreateIndex":2,"ModifyIndex":2}`
@@ -243,7 +243,7 @@ func TestInternalUINodes(t *testing.T) {
 		}
 	}
 	bare := f.get("/v1/internal/ui/nodes?node-meta=rack:r9")
-	for _, want := range []string{`"Services":[]`, `"TaggedAddresses":{}`, `"Datacenter":"dc1"`} {
+	for _, want := range []string{`"Services":[]`, `"TaggedAddresses":null`, `"Datacenter":"dc1"`} {
 		if !strings.Contains(bare, want) {
 			t.Errorf("no %s in %s", want, bare)
 		}

@@ -31,7 +31,7 @@ func TestTxn(t *testing.T) {
 		{`[{"Node": {"Verb": "set", "Node": {"Node": "n3", "Address": "10.0.0.3"}}},
 			{"Service": {"Verb": "set", "Node": "n3", "Service": {"Service": "api", "Port": 1}}},
 			{"Check": {"Verb": "set", "Check": {"Node": "n3", "CheckID": "c", "Name": "C", "ServiceID": "api", "Status": "passing"}}}]`,
-			`{"Results":[{"Node":{"ID":"","Node":"n3","Address":"10.0.0.3","Datacenter":"dc1","TaggedAddresses":{},"Meta":{},"CreateIndex":6,"ModifyIndex":6}},
+			`{"Results":[{"Node":{"ID":"","Node":"n3","Address":"10.0.0.3","Datacenter":"dc1","TaggedAddresses":null,"Meta":{},"CreateIndex":6,"ModifyIndex":6}},
 			{"Service":{"ID":"api","Service":"api","Tags":[],"Address":"","TaggedAddresses":{},"Meta":{},"Port":1,"Weights":{"Passing":1,"Warning":1},
 			"EnableTagOverride":false,"Proxy":{"Mode":"","MeshGateway":{},"Expose":{}},"Connect":{},"PeerName":"","CreateIndex":6,"ModifyIndex":6}},
 			{"Check":{"Node":"n3","CheckID":"c","Name":"C","Status":"passing","Notes":"","Output":"","ServiceID":"api","ServiceName":"api","ServiceTags":[],

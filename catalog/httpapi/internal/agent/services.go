@@ -88,7 +88,7 @@ func (h *handlers) agentChecks(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	return h.readByHash(r, func() (hashedResult, error) {
-		checks, err := rowFilter.Only(convert.Each(readableChecks(r, h.Registrations.Checks()), convert.Check))
+		checks, err := rowFilter.Only(convert.Each(readableChecks(r, h.Registrations.Checks()), r.ShowCheck))
 		if err != nil {
 			return hashedResult{}, err
 		}
@@ -170,7 +170,7 @@ func (h *handlers) convertHealth(r *endpoint.Request, i *catalog.Instance, check
 	return api.AgentHealth{
 		AggregatedStatus: string(catalog.Worst(checks)),
 		Service:          h.convertService(i),
-		Checks:           convert.Each(readableChecks(r, checks), convert.Check),
+		Checks:           convert.Each(readableChecks(r, checks), r.ShowCheck),
 	}
 }
 
@@ -307,7 +307,7 @@ func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, err
 // agentCheckHistory lists a check's last status changes, oldest first. With ?node it lists what this agent has observed
 // of a check on another node.
 func (h *handlers) agentCheckHistory(r *endpoint.Request) (endpoint.Response, error) {
-	id, err := r.PathName("id")
+	id, err := checkInPath(r)
 	if err != nil {
 		return endpoint.Response{}, err
 	}

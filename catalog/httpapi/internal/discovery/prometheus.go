@@ -47,7 +47,7 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 			if !inServices(i, names) || !hasTags(i, tags) || !hasMeta(e.Node, meta) || passing && e.Status() != catalog.Passing {
 				continue
 			}
-			kept, err := rowFilter.Only([]*api.ServiceEntry{convert.Entry(e)})
+			kept, err := rowFilter.Only([]*api.ServiceEntry{convert.Entry(e, r.ShowCheck)})
 			if err != nil {
 				return endpoint.Result{}, err
 			}

@@ -215,7 +215,7 @@ func addRow(e *api.CatalogChange, v *streamView, snap *state.Snapshot, t state.R
 	case t.CheckID != "":
 		c := snap.Check(t.Node, t.CheckID)
 		if exists = c != nil; exists && c.ModifyIndex > since {
-			e.Checks = append(e.Checks, convert.Check(c))
+			e.Checks = append(e.Checks, v.r.ShowCheck(c))
 		}
 	case t.ServiceID != "":
 		i := snap.Instance(t.Node, t.ServiceID)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/command"
 )
@@ -95,6 +96,10 @@ func (r *Request) send(w http.ResponseWriter, res *Response, gzipOK bool) {
 	r.d.setDefaultPolicyHeader(w.Header())
 	if r.Filtered && r.auth.secret != "" {
 		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
+	}
+	if rights := r.auth.caller.Authorizer; r.KeysBelow != nil && rights != nil && r.auth.secret == "" {
+		whole := r.ReportOnly() || rights.DecideBelow(acl.Key, *r.KeysBelow).Allows(acl.Read)
+		w.Header().Set(api.WholePrefixHeader, strconv.FormatBool(whole))
 	}
 	if rules := r.missingRules(); rules != "" {
 		w.Header().Set(api.MissingRulesHeader, rules)

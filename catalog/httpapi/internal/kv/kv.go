@@ -49,6 +49,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	switch {
 	case r.Has("keys"):
 		r.Needs = needs.ForKeysBelow(key)
+		r.KeysBelow = &key
 		separator := r.Query.Get("separator")
 		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, index := snap.Keys(key, separator)
@@ -60,6 +61,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		}))
 	case r.Has("recurse"):
 		r.Needs = needs.ForKeysBelow(key)
+		r.KeysBelow = &key
 		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			pairs, index := snap.Pairs(key)
 			size := 0
