@@ -130,6 +130,11 @@ var flagsOfConsul = []struct{ command, flags string }{
 
 func TestFlagsOfConsul(t *testing.T) {
 	t.Parallel()
+
+	// Some commands ask their agent whether it is in the datacenter that the flag names.
+	agent := consoletest.NewAgent(t, map[string]string{"GET /v1/catalog/datacenters": `200 ["1"]`})
+	env := map[string]string{"CONSUL_HTTP_ADDR": agent.Addr}
+
 	for _, row := range flagsOfConsul {
 		path := strings.Fields(row.command)
 		command := commandAt(commands(&console.Console{}), path)
@@ -146,7 +151,7 @@ func TestFlagsOfConsul(t *testing.T) {
 				flag += "=" + sampleValue(command, name)
 			}
 
-			_, stderr, code := consoletest.Run(t, onlyParses, "", nil, strings.Fields(row.command+" -"+flag)...)
+			_, stderr, code := consoletest.Run(t, onlyParses, "", env, strings.Fields(row.command+" -"+flag)...)
 			explained := code == 2 && strings.HasPrefix(stderr, "Error: -"+name+": ")
 			if refused && !explained {
 				t.Errorf("%s -%s is not refused with a reason: exit code %d, %s", row.command, flag, code, stderr)

@@ -44,7 +44,12 @@ func TestScriptsForConsul(t *testing.T) {
 		{`consul info | grep -E 'encrypted|health_score' | sort -u`, "encrypted = false health_score = 0", ""},
 		{`consul maint | wc -l`, "0", "Nothing is in maintenance"},
 		{`consul services register -name web -tagged-address wan=web:http; echo $?`, "2", "is not a port"},
-		{`consul services register -name web -datacenter dc2`, "Registered service: web", "-datacenter has no effect"},
+		{`consul services register -name web -datacenter dc2; echo $?`, "2", `which is not in "dc2"`},
+		{`consul services register -name web -datacenter DC1`, "Registered service: web", ""},
+		{`consul services deregister -id web -datacenter dc2; echo $?`, "2", `which is not in "dc2"`},
+		{`consul services deregister -id web -datacenter dc1`, "Deregistered service: web", ""},
+		{`consul acl set-agent-token -datacenter dc2 dns secret; echo $?`, "2", `which is not in "dc2"`},
+		{`consul agent -check -dev -config-format hcl -config-dir .; echo $?`, "1", "web.conf"},
 		{`consul validate -config-format hcl web.conf`, "Configuration is valid!", ""},
 		{`consul validate -quiet -config-format hcl .; echo $?`, "1", "web.conf"},
 		{`consul validate -config-format yaml web.conf; echo $?`, "2", "neither json nor hcl"},
@@ -56,8 +61,11 @@ func TestScriptsForConsul(t *testing.T) {
 		{`consul acl templated-policy read -name builtin/node -meta | grep -c ^Schema`, "1", ""},
 		{`consul login -type oidc; echo $?`, "2", "only auth methods of the type jwt"},
 		{`consul tls ca create | wc -l`, "2", "write -domain consul"},
-		{`CONSUL_NAMESPACE=team consul catalog datacenters`, "dc1", "CONSUL_NAMESPACE has no effect"},
-		{`CONSUL_HTTP_TOKEN_FILE=token consul catalog datacenters -token other`, "dc1", "overrides -token"},
+		{`CONSUL_NAMESPACE=team consul kv delete -recurse app/; echo $?`, "2", "CONSUL_NAMESPACE is set, but muster has no namespaces"},
+		{`CONSUL_NAMESPACE=default consul catalog datacenters`, "dc1", ""},
+		{`CONSUL_HTTP_TOKEN_FILE=token consul acl token list -token other; echo $?`, "1", "-token"},
+		{`CONSUL_HTTP_TOKEN=other CONSUL_HTTP_TOKEN_FILE=token consul acl token read -self -token '' | grep -c global-management`, "1", ""},
+		{`consul acl token read -self -token other -token-file token | grep -c global-management`, "1", ""},
 	} {
 		if stdout, stderr := shell(tc.line); stdout != tc.stdout || !strings.Contains(stderr, tc.stderr) {
 			t.Errorf("%s\nprinted %q and %q\nwant %q and %q", tc.line, stdout, stderr, tc.stdout, tc.stderr)
@@ -81,4 +89,15 @@ func TestRequestsOfConsulsFlags(t *testing.T) {
 			t.Errorf("%s asked %q, want %q", line, got, want)
 		}
 	}
+}
+
+func TestTheDatacenterFlagWorksWithoutServers(t *testing.T) {
+	const list, self, deregister = "GET /v1/catalog/datacenters", "GET /v1/agent/self", "PUT /v1/agent/service/deregister/web"
+
+	consoletest.Example{
+		Args:      "services deregister -datacenter dc1 -id web",
+		Responses: map[string]string{list: "500 no server", self: `200 {"Config": {"Datacenter": "dc1"}}`, deregister: "200 "},
+		Requests:  list + "\n" + self + "\n" + deregister,
+		Stdout:    "Deregistered service: web\n",
+	}.Check(t, program)
 }

@@ -32,7 +32,7 @@ func TestWarningsOfHiddenResults(t *testing.T) {
 
 		{name: "an export with the default token", args: "kv export", headers: headers{api.DefaultTokenHeader: "true"}, stdout: "[]"},
 		{name: "an export that the default token filters", args: "kv export", headers: headers{api.DefaultTokenHeader: "true", filtered: "true"},
-			stdout: "[]", warning: "ACLs hide the keys"},
+			stdout: "[]", code: 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -89,12 +89,13 @@ func (l *locker) lose(session string, ended chan string) {
 func TestLock(t *testing.T) {
 	t.Parallel()
 	l := newLocker(t)
-	if out, _ := l.run(0, "lock -pass-stdin app cat;_exit_3"); !strings.HasPrefix(out, "fed") {
+	if out, _ := l.run(2, "lock -pass-stdin app cat;_exit_3"); !strings.HasPrefix(out, "fed") {
 		t.Errorf("printed %q", out)
 	}
-	if _, stderr := l.run(0, "lock app exit_3"); !strings.Contains(stderr, "exit code 3. To make muster lock fail too, add -child-exit-code") {
-		t.Errorf("a failing command gives the warning %q", stderr)
+	if _, stderr := l.run(2, "lock app exit_3"); !strings.Contains(stderr, "exit code 3") {
+		t.Errorf("a failing command gives the error %q", stderr)
 	}
+	l.run(0, "lock -child-exit-code=false app exit_3")
 	if _, stderr := l.run(0, "lock app true"); stderr != "" {
 		t.Errorf("a successful command gives the warning %q", stderr)
 	}

@@ -136,7 +136,9 @@ func TestTokenFile(t *testing.T) {
 		want              string
 	}{
 		{"-token v", "", "", "v"},
-		{"-token v", "a", "w", "from-a"},
+		{"-token v", "a", "w", "v"},
+		{"-token=", "a", "w", "from-a"},
+		{"", "a", "w", "from-a"},
 		{"-token v -token-file " + dir + "/b", "a", "w", "from-b"},
 		{"", "", "w", "w"},
 		{"", "empty", "w", ""}, // refused

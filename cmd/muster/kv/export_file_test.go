@@ -16,6 +16,8 @@ func TestParseExport(t *testing.T) {
 		{"a byte order mark and CRLF", "\ufeff[\r\n" + good + "\r\n]\r\n", nil},
 		{"UTF-16 with its mark", "\xff\xfe[\x00]\x00", []string{"is UTF-16 text; save it as UTF-8"}},
 		{"UTF-16 without a mark", "\x00[\x00]", []string{"is UTF-16 text"}},
+		{"a key in Latin-1", "[{\"key\": \"k\xe4se\"}]", []string{"entry 1 is not UTF-8 text"}},
+		{"two names that an export has garbled", `[{"key": "k\ufffdse"}, {"key": "k\ufffdse"}]`, []string{"entry 2 repeats the key"}},
 		{"nothing", "", []string{"line 1, column 1: unexpected end"}},
 		{"a missing comma", "[\n" + good + "\n  " + good + "]", []string{"line 3, column 3: invalid character '{'"}},
 		{"an entry without a list", good, []string{"must be in a list"}},
@@ -68,6 +70,24 @@ func TestAMisspeltValueEmptiesNoKey(t *testing.T) {
 		}
 		if tt.mistake != "" && (err == nil || !strings.Contains(err.Error(), tt.mistake)) {
 			t.Errorf("%s: got the error %v, want %q", tt.name, err, tt.mistake)
+		}
+	}
+}
+
+func TestALeadingSlashMergesNoKeys(t *testing.T) {
+	for names, want := range map[string]string{"/a": "a", "/a a": "/a a", "a /a /b": "a /a b", "//a /a": "//a a", "/": "/"} {
+		var entries, got []string
+		for name := range strings.FieldsSeq(names) {
+			entries = append(entries, `{"key": "`+name+`"}`)
+		}
+
+		keys, err := parseExport([]byte("[" + strings.Join(entries, ",") + "]"))
+		for _, k := range keys {
+			got = append(got, k.Key)
+		}
+
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got the keys %q and the error %v, want %s", names, got, err, want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-func TestHiddenKeysCauseAWarning(t *testing.T) {
+func TestHiddenKeysAreReported(t *testing.T) {
 	const (
 		noKeys = ""
 		oneKey = "[" + pairA + "]"
@@ -21,11 +21,15 @@ func TestHiddenKeysCauseAWarning(t *testing.T) {
 		args     string
 		answer   string
 		filtered bool
+		whole    string // the header for callers without a token
 		warns    bool
+		code     int
 	}{
-		{name: "an export that lacks all keys", args: "export -token a", answer: noKeys, filtered: true, warns: true},
-		{name: "an export that lacks some keys", args: "export -token a", answer: oneKey, filtered: true, warns: true},
-		{name: "an export without a token, which is never told of filters", args: "export", answer: oneKey, warns: true},
+		{name: "an export that lacks all keys", args: "export -token a", answer: noKeys, filtered: true, warns: true, code: 1},
+		{name: "an export that lacks some keys", args: "export -token a", answer: oneKey, filtered: true, warns: true, code: 1},
+		{name: "an export without a token, which may read some keys", args: "export", answer: oneKey, whole: "false", warns: true, code: 1},
+		{name: "an export without a token, which may read all keys", args: "export", answer: oneKey, whole: "true"},
+		{name: "an export without a token, and without the header", args: "export", answer: oneKey, warns: true, code: 1},
 		{name: "a complete export", args: "export -token a", answer: oneKey},
 		{name: "an export of an empty store", args: "export -token a", answer: noKeys},
 
@@ -40,6 +44,7 @@ func TestHiddenKeysCauseAWarning(t *testing.T) {
 			agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("X-Consul-Default-ACL-Policy", "deny")
 				w.Header().Set("X-Consul-Results-Filtered-By-ACLs", fmt.Sprint(tt.filtered))
+				w.Header().Set("X-Muster-Whole-Prefix", tt.whole)
 				if tt.answer == noKeys {
 					w.WriteHeader(http.StatusNotFound)
 				}
@@ -50,8 +55,11 @@ func TestHiddenKeysCauseAWarning(t *testing.T) {
 			env := map[string]string{"MUSTER_HTTP_ADDR": agent.URL}
 			stdout, stderr, code := consoletest.Run(t, program, "", env, strings.Fields("kv "+tt.args)...)
 
-			if code != 0 || strings.Contains(stdout, "ACLs") {
-				t.Errorf("scripts rely on exit code 0 and plain output, but got %d and %q", code, stdout)
+			if code != tt.code || strings.Contains(stdout, "ACLs") {
+				t.Errorf("got exit code %d and %q, want %d and plain output", code, stdout, tt.code)
+			}
+			if tt.answer != noKeys && !strings.Contains(stdout, "web/a") {
+				t.Errorf("the readable key is missing from %q", stdout)
 			}
 			if warns := strings.Contains(stderr, "ACLs hide the keys"); warns != tt.warns {
 				t.Errorf("warning: got %t, want %t; standard error is %q", warns, tt.warns, stderr)

@@ -112,6 +112,10 @@ func TestKVDelete(t *testing.T) {
 		{Args: "kv delete a", Responses: map[string]string{"DELETE /v1/kv/a": "200 true"}, Requests: "DELETE /v1/kv/a", Stdout: "Success! Deleted key: a\n"},
 		{Args: "kv delete -recurse a/", Responses: map[string]string{"DELETE /v1/kv/a/?recurse=": "200 true"}, Requests: "DELETE /v1/kv/a/?recurse=",
 			Stdout: "Success! Deleted keys with prefix: a/\n"},
+		{Args: "kv delete -recurse /", Code: 1, Stderr: "add -yes"},
+		{Args: "kv delete -recurse", Code: 1, Stderr: "add -yes"},
+		{Args: "kv delete -recurse -yes", Responses: map[string]string{"DELETE /v1/kv/?recurse=": "200 true"}, Requests: "DELETE /v1/kv/?recurse=",
+			Stdout: "Success! Deleted keys with prefix: \n"},
 		{Args: "kv delete a -cas -modify-index 3", Responses: map[string]string{"DELETE /v1/kv/a?cas=3": "200 false"}, Requests: "DELETE /v1/kv/a?cas=3",
 			Code: 1, Stderr: "did not delete a: CAS failed"},
 	} {
@@ -201,6 +205,22 @@ func TestGetAsConsulDoes(t *testing.T) {
 		{Args: "kv get -keys -recurse -detailed a", Responses: responses, Requests: list,
 			Stdout: "CreateIndex  0\nFlags        0\nKey          a\nLockIndex    0\nModifyIndex  3\nSession      -\n"},
 	} {
+		e.Check(t, program)
+	}
+}
+
+func TestAnExportWithAGarbledNameFails(t *testing.T) {
+	const list, lookup = "GET /v1/kv/?recurse=", "GET /v1/kv/k%EF%BF%BD"
+	const pairs = `200 [{"Key": "k\ufffd"}]`
+	const printed = "[\n\t{\n\t\t\"key\": \"k\ufffd\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n"
+
+	for _, e := range []consoletest.Example{
+		{Responses: map[string]string{list: pairs, lookup: "404 "}, Code: 1, Stderr: "its real name is not UTF-8"},
+		{Responses: map[string]string{list: pairs, lookup: pairs}}, // the name really has that character
+	} {
+		e.Args = "kv export"
+		e.Requests = list + "\n" + lookup
+		e.Stdout = printed
 		e.Check(t, program)
 	}
 }
