@@ -11,6 +11,7 @@ import (
 
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
+	"muster/cmd/muster/console"
 )
 
 // tokenOf returns the secret of a reader.
@@ -113,12 +114,43 @@ var prying = [][3]string{
 	{"GET", "/v1/snapshot?stale"},
 }
 
+// trespass uses a host's own token to remove the instances of other nodes.
+func (c *cluster) trespass(h *host) {
+	token := readFile(h.configDir(), console.HostTokenFile)
+
+	for _, service := range plan.Services {
+		instances, err := decode[[]struct{ Node, ServiceID string }](h.call("GET", "/v1/catalog/service/"+service+"?stale", ""))
+		if err != nil {
+			return // the agent has no catalog
+		}
+
+		for _, i := range instances {
+			if strings.EqualFold(i.Node, h.Node) {
+				continue
+			}
+
+			body := fmt.Sprintf(`{"Node": %q, "ServiceID": %q}`, i.Node, i.ServiceID)
+			switch r := h.callWith(token, "PUT", "/v1/catalog/deregister", body); r.status {
+			case http.StatusOK:
+				broken("a host changes only the services of its node", "%s has removed %s", h.Label, body)
+			case http.StatusForbidden:
+			default:
+				return // requests wait for a leader
+			}
+		}
+	}
+}
+
 // intrude asks for secrets without the right. Only a complete refusal protects those that the reply would encode.
 func (c *cluster) intrude(s plan.Step) bool {
 	h := c.answering(s.At)
 	if h == nil || !c.ACL {
 		return false
 	}
+	if c.Enrolled && h.Datacenter == model.Home {
+		c.trespass(h)
+	}
+
 	encodedMark := base64.StdEncoding.EncodeToString([]byte(mark[:12]))
 	began := time.Now()
 	for _, i := range c.rng.Perm(len(prying)) {
