@@ -50,7 +50,7 @@ func catalogUse(f *flow) {
 	}
 	s := list[0]
 	f.is("instance", *s, api.CatalogService{
-		Node: node, Address: "192.0.2.9", Datacenter: "dc1", TaggedAddresses: map[string]string{}, NodeMeta: map[string]string{"rack": "r9"},
+		Node: node, Address: "192.0.2.9", Datacenter: "dc1", NodeMeta: map[string]string{"rack": "r9"},
 		ServiceID: f.key("web1"), ServiceName: f.key("web"), ServiceAddress: "192.0.2.10", ServicePort: 80, ServiceTags: []string{"a", "b"},
 		ServiceTaggedAddresses: map[string]api.ServiceAddress{"wan": {Address: "198.51.100.1", Port: 8080}},
 		ServiceMeta:            map[string]string{"v": "2"}, ServiceWeights: api.Weights{Passing: 10, Warning: 2},
@@ -59,7 +59,7 @@ func catalogUse(f *flow) {
 	one, _, err := f.Catalog().Node(node, nil)
 	f.ok(err)
 	f.is("node's instances", one.Services[f.key("web1")].Service, f.key("web"))
-	f.is("node", *one.Node, api.Node{Node: node, Address: "192.0.2.9", Datacenter: "dc1", TaggedAddresses: map[string]string{},
+	f.is("node", *one.Node, api.Node{Node: node, Address: "192.0.2.9", Datacenter: "dc1",
 		Meta: map[string]string{"rack": "r9"}, CreateIndex: one.Node.CreateIndex, ModifyIndex: one.Node.ModifyIndex})
 	ls, _, err := f.Catalog().NodeServiceList(node, nil)
 	f.ok(err)
@@ -93,7 +93,7 @@ func catalogDefaults(f *flow) {
 	f.ok(err)
 	s := list[0]
 	f.is("instance", *s, api.CatalogService{
-		Node: node, Address: "192.0.2.9", Datacenter: "dc1", TaggedAddresses: map[string]string{}, NodeMeta: map[string]string{},
+		Node: node, Address: "192.0.2.9", Datacenter: "dc1", NodeMeta: map[string]string{},
 		ServiceID: f.key("plain"), ServiceName: f.key("plain"), ServiceTags: []string{}, ServiceMeta: map[string]string{},
 		ServiceTaggedAddresses: map[string]api.ServiceAddress{}, ServiceWeights: api.Weights{Passing: 1, Warning: 1},
 		ServiceProxy: &api.AgentServiceConnectProxyConfig{}, CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,

@@ -51,7 +51,7 @@ func healthService(f *flow) {
 	f.ok(err)
 	e := list[0]
 	f.is("node", *e.Node, api.Node{Node: f.key("n2"), Address: "192.0.2.9", Datacenter: "dc1", Meta: map[string]string{"rack": "2"},
-		TaggedAddresses: map[string]string{}, CreateIndex: e.Node.CreateIndex, ModifyIndex: e.Node.ModifyIndex})
+		CreateIndex: e.Node.CreateIndex, ModifyIndex: e.Node.ModifyIndex})
 	f.is("service", *e.Service, api.AgentService{ID: f.key("web2"), Service: f.key("web"), Port: 80, Tags: []string{"b"}, Meta: map[string]string{},
 		TaggedAddresses: map[string]api.ServiceAddress{}, Weights: api.AgentWeights{Passing: 1, Warning: 1},
 		Proxy: &api.AgentServiceConnectProxyConfig{}, Connect: &api.AgentServiceConnect{}, CreateIndex: e.Service.CreateIndex, ModifyIndex: e.Service.ModifyIndex})
