@@ -28,8 +28,9 @@ func (r ACLRows[T]) Change(ctx context.Context, id string, q Query, change func(
 		}
 
 		if time.Now().After(deadline) {
-			return row, fmt.Errorf("nothing was written, because for %v the %s differed from what was read. Either others keep changing it, "+
-				"or this datacenter has an outdated copy, in which case name the primary one with -datacenter", changePatience, r.one)
+			return row, fmt.Errorf("nothing was written, because for %v the %s differed from what was read. "+
+				"Either others keep changing it, or this datacenter has an outdated copy, "+
+				"in which case name the primary one with -datacenter", changePatience, r.one)
 		}
 		if err := wait.Sleep(ctx, backoff.Next()); err != nil {
 			return row, err

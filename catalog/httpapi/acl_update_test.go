@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
@@ -58,4 +59,28 @@ func TestConcurrentUpdatesLoseNoChange(t *testing.T) {
 	addAtOnce(t, agent.Policies(), policy.ID, func(p *acl.Policy) *string { return &p.Description })
 	addAtOnce(t, agent.Roles(), role.ID, func(r *acl.Role) *string { return &r.Description })
 	addAtOnce(t, agent.Tokens(), a.tokens["reader"].AccessorID, func(t *acl.Token) *string { return &t.Description })
+}
+
+func TestAnOutdatedUpdateOfALoginObjectIsRefused(t *testing.T) {
+	withLogins(t, func(t *testing.T, f loginFixture) {
+		var rules []acl.BindingRule
+		f.manage("GET", "/v1/acl/binding-rules", "", &rules)
+
+		for _, path := range []string{"/v1/acl/auth-method/jobs", "/v1/acl/binding-rule/" + rules[0].ID} {
+			var object map[string]any
+			f.manage("GET", path, "", &object)
+			object["Description"] = "changed"
+			changed, err := json.Marshal(object)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			for _, want := range []int{200, 412} {
+				r := f.as("manager", "PUT", fmt.Sprint(path, "?if-index=", object["ModifyIndex"]), string(changed))
+				if r.status != want {
+					t.Errorf("%s: got %d %s, want %d", path, r.status, r.body, want)
+				}
+			}
+		}
+	})
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 )
 
 const secretDefinition = `{"HTTP": "http://hush:hush@rds/health?key=hush-hush", "Method": "POST", "Body": "hush",
@@ -54,6 +56,20 @@ func TestOnlyWritersGetTheSecretsOfACheck(t *testing.T) {
 			if got := strings.Count(r.body, "hush"); got != want {
 				t.Errorf("%s as %s shows %d secrets, want %d: %s", request.path, who, got, want, r.body)
 			}
+		}
+	}
+}
+
+func TestAStreamShowsSecretsOnlyToWriters(t *testing.T) {
+	for who, want := range map[string]bool{"reader-of-all": false, "writer-of-service": true} {
+		g := withSecretCheck(t)
+		stream := follow(t, g.fixture, "", g.tokens[who].SecretID)
+		stream.next() // the event "begin"
+
+		g.commit(&command.SetStatus{Node: "rds", CheckID: "up", Status: catalog.Critical})
+
+		if _, data := stream.next(); !strings.Contains(data, "X-Api-Key") || strings.Contains(data, "hush") != want {
+			t.Errorf("%s gets %s, want the secrets to be shown: %t", who, data, want)
 		}
 	}
 }

@@ -27,19 +27,24 @@ func revivedTokens(before, after acl.Tables, datacenter string, now time.Time) [
 			continue
 		}
 
-		deletion := fmt.Sprintf("muster acl token delete -datacenter %s -accessor-id %s", datacenter, t.AccessorID)
 		if slices.ContainsFunc(t.Policies, func(l acl.Link) bool { return l.ID == acl.GlobalManagementID }) {
-			managers = append(managers, fmt.Sprintf("the restore has brought back the management token %.80q. To delete it, run: %s", t.Description, deletion))
+			managers = append(managers, describeRevived("management token", t, datacenter))
 		} else {
-			others = append(others, fmt.Sprintf("the restore has brought back the token %.80q. To delete it, run: %s", t.Description, deletion))
+			others = append(others, describeRevived("token", t, datacenter))
 		}
 	}
 
 	lines := slices.Concat(managers, others)
 	if rest := len(lines) - maxListedTokens; rest > 0 {
-		return append(lines[:maxListedTokens], fmt.Sprintf("the restore has brought back %d more tokens. To find them, run: muster acl token list", rest))
+		more := fmt.Sprintf("the restore has brought back %d more tokens. To find them, run: muster acl token list", rest)
+		return append(lines[:maxListedTokens], more)
 	}
 	return lines
+}
+
+func describeRevived(kind string, t acl.Token, datacenter string) string {
+	deletion := fmt.Sprintf("muster acl token delete -datacenter %s -accessor-id %s", datacenter, t.AccessorID)
+	return fmt.Sprintf("the restore has brought back the %s %.80q. To delete it, run: %s", kind, t.Description, deletion)
 }
 
 // hasTokens reports whether there is any token besides the anonymous one.
