@@ -52,15 +52,20 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-func TestLeavesAtRestart(t *testing.T) {
-	for text, want := range map[string]bool{
-		`pid_file = "a"`:                             true,
-		`pid_file = "a", server = true`:              false,
-		`pid_file = "a", leave_on_terminate = true`:  false,
-		`pid_file = "a", leave_on_terminate = false`: false,
+func TestWhoLeavesAtSIGTERM(t *testing.T) {
+	for _, row := range []struct {
+		name, text string
+		leaves     bool
+	}{
+		{"a client", `server = false`, false},
+		{"a client that asks for it", `leave_on_terminate = true`, true},
+		{"a client that drains", `drain_on_leave = true`, true},
+		{"a client that drains, and asks to stay", `drain_on_leave = true, leave_on_terminate = false`, false},
+		{"a server", `server = true`, false},
+		{"a server that drains", `server = true, drain_on_leave = true`, false},
 	} {
-		if got := validateText(text).cfg.Settings("")["LeavesAtRestart"]; got != want {
-			t.Errorf("%s: %v", text, got)
+		if got := validateText(row.text).cfg.LeaveOnTerm; got != row.leaves {
+			t.Errorf("%s leaves at SIGTERM: %t, want %t", row.name, got, row.leaves)
 		}
 	}
 }
