@@ -72,13 +72,13 @@ func TestAPathIsRefusedWhereItCannotWork(t *testing.T) {
 	}
 }
 
-func TestTLSKeysWithoutTLSGetAWarning(t *testing.T) {
+func TestTLSKeysWithoutTLSAreAmbiguous(t *testing.T) {
 	const address = "db.example:443"
 
 	for _, c := range []struct {
 		name  string
 		check CheckDefinition
-		want  string // empty: no warning
+		want  string // empty: not ambiguous
 	}{
 		{"tcp with a CA", CheckDefinition{TCP: address, TLSCAFile: "ca.pem"}, `add "tcp_use_tls": true`},
 		{"tcp with a certificate", CheckDefinition{TCP: address, TLSCertFile: "me.pem"}, `add "tcp_use_tls": true`},
@@ -88,9 +88,9 @@ func TestTLSKeysWithoutTLSGetAWarning(t *testing.T) {
 		{"grpc with TLS", CheckDefinition{GRPC: address, TLSServerName: "db", GRPCUseTLS: true}, ""},
 		{"only tls_skip_verify", CheckDefinition{TCP: address, TLSSkipVerify: true}, ""},
 	} {
-		got := c.check.Warnings()
-		if (len(got) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(got.Err()), c.want) {
-			t.Errorf("%s: got the warnings %v, want %q", c.name, got, c.want)
+		got := c.check.AmbiguousTLS()
+		if (len(got) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(got), c.want) {
+			t.Errorf("%s: got %v, want %q", c.name, got, c.want)
 		}
 	}
 }

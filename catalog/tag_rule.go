@@ -19,7 +19,7 @@ type TagRuleDefinition struct {
 	// Exclusive gives the tag to at most one of the service's instances that set it.
 	Exclusive bool `key:"exclusive" json:",omitempty"`
 	// SinglePrimary says that one instance takes writes and the others are its replicas; see [TagRule.Behind]. Nil has the
-	// same effect as false, but muster may then suggest the key.
+	// same effect as false, but may be ambiguous; see [ServiceDefinition.AmbiguousRules].
 	SinglePrimary *bool `key:"single_primary" json:",omitempty" level:"10"`
 }
 

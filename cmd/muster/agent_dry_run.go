@@ -43,7 +43,7 @@ func (s *commandSet) checkRestart(from config.LoadOptions) error {
 	if cfg.Waits() {
 		fmt.Fprintf(s.Stderr, "Warning: the agent would wait for an address: %s\n", terminal.OneLine(cfg.NoAddress))
 	}
-	for _, line := range slices.Concat(cfg.Origin.Mistakes, cfg.Origin.Substitutes, cfg.DiscoverWarnings()) {
+	for _, line := range slices.Concat(cfg.Origin.Mistakes, cfg.Origin.Substitutes, cfg.DiscoverWarnings(), cfg.AmbiguityWarnings()) {
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(line))
 	}
 	return nil

@@ -83,6 +83,7 @@ func TestAgentCheck(t *testing.T) {
 	}
 	const typo = `{"service": {"name": "web", "prot": 80}}`
 	check(typo, 1) // a first start
+	check(`{"dns_records": ["docs CNAME pages.example.com"]}`, 0, `Until then, it means "pages.example.com.consul."`)
 	check(`{"service": {"name": "web"}}`, 0)
 	running := startProcess(t, flags...)
 	check(typo, 0)

@@ -306,8 +306,7 @@ func (s *commandSet) validate(c *cli.Context) error {
 		return console.Usagef(c, "-config-format %q is neither json nor hcl", format)
 	}
 
-	warnings, hints, problems := config.ValidateWithHints(c.Args().Slice())
-	warnings = append(warnings, hints...)
+	warnings, problems := config.Validate(c.Args().Slice())
 	if c.Bool("as-agent") {
 		fatal, tolerated := problems.Split()
 		for _, p := range tolerated {

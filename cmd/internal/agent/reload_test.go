@@ -175,16 +175,6 @@ func TestReloadAppliesLocalScriptChecks(t *testing.T) {
 	}
 }
 
-// The record may be older than the agent's start, so each reload warns.
-func TestReloadWarnsOfADoubledDomain(t *testing.T) {
-	a := startAgent(t, "", map[string]string{"a.json": `{"dns_records": ["pg CNAME db.service.consul"]}`})
-
-	reply, err := a.Reload()
-	if want := `dns_records[0]: "db.service.consul" has no final dot`; err != nil || !strings.Contains(reply, want) {
-		t.Errorf("the reload says %q, %v; want %q", reply, err, want)
-	}
-}
-
 // The check's output tells the operator to take this step.
 func TestReloadStartsAScriptThatWasWaiting(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})

@@ -32,6 +32,7 @@ type Origin struct {
 	services, checks claims     // where each ID is defined
 	flags            string     // their hash
 	enrolment        configFile // [EnrolmentFile] or its copy; may be zero
+	ambiguities      []ambiguity
 
 	found        *Files   // if there are Mistakes: the files as the start has found them
 	missingCerts []string // and the certificates that it could not read

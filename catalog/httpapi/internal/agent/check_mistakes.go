@@ -65,7 +65,12 @@ type checkWarning struct {
 // warningOf must run before the checks are registered.
 func (h *handlers) warningOf(checks ...catalog.CheckDefinition) checkWarning {
 	for _, c := range checks {
-		if found := c.Warnings(); len(found) > 0 {
+		// Consul accepts tls_ keys without TLS, and a refusal would take a program that sends them out of DNS.
+		found := c.Warnings()
+		for _, a := range c.AmbiguousTLS() {
+			found = append(found, a.Warning())
+		}
+		if len(found) > 0 {
 			return checkWarning{checkID: c.ID, text: found[0].Error(), isNew: h.Registrations.Check(c.ID) == nil}
 		}
 	}
