@@ -267,6 +267,9 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return nil
 }
 
+// LeavesAtSIGTERM reports whether the running configuration asks the agent to leave the cluster at that signal.
+func (a *Agent) LeavesAtSIGTERM() bool { return a.config().LeaveOnTerm }
+
 // LeaveTime returns the longest time that Leave spends draining.
 func (a *Agent) LeaveTime() time.Duration {
 	if !a.config().DrainOnLeave {

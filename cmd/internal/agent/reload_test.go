@@ -45,9 +45,8 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	running := a.config().Settings(a.node.ID)
 	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
-	const waiting = "datacenter, retry_join, log_json, enable_script_checks, " +
-		"leave_on_terminate, skip_leave_on_interrupt"
-	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
+	const waiting = "datacenter, retry_join, log_json, enable_script_checks, skip_leave_on_interrupt"
+	for _, want := range []string{"+2 services, +1 check, node meta, leave_on_terminate", "nothing changed"} {
 		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
 			t.Errorf("reload: %q, %v", changed, err)
 		}
@@ -112,6 +111,7 @@ func TestReloadNamesEveryChangedKey(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	for settings, want := range map[string]string{
 		`"drain_on_leave": true`:                                "drain_on_leave",
+		`"leave_on_terminate": true`:                            "leave_on_terminate",
 		`"discard_check_output": true`:                          "discard_check_output",
 		`"session_node_grace": "1s", "cut_off_grace": "1m"`:     "session_node_grace, cut_off_grace",
 		`"withdraw_if_data_differs": false`:                     "withdraw_if_data_differs",
