@@ -35,6 +35,7 @@ func openOSService(socket string) opener {
 
 func probeOSService(socket string, loop *crashLoop) probe {
 	var manager managerPresence
+	var instances unitInstances
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		unit := withUnitType(def.OSService)
 		what := "unit " + unit
@@ -48,7 +49,11 @@ func probeOSService(socket string, loop *crashLoop) probe {
 			return errorResult(ctx, what, err)
 		}
 		defer bus.Close()
-		state, err := queryUnit(ctx, bus, unit)
+
+		var state namedState
+		if err = greetBus(bus); err == nil {
+			state, err = instances.judge(ctx, bus, unit)
+		}
 		if err != nil && ctx.Err() != nil {
 			err = ctx.Err() // the bus may only say that it is closed
 		}
@@ -59,6 +64,9 @@ func probeOSService(socket string, loop *crashLoop) probe {
 			return errorResult(ctx, what, err)
 		}
 
+		if state.unit != unit {
+			what += " runs as " + state.unit
+		}
 		res := Result{Status: state.status(), Output: what + ": " + state.String()}
 		if state.sub == "exited" {
 			res.Output += ". systemd watches no process of this unit, so the check also passes if the program is dead"
@@ -146,20 +154,32 @@ type unitState struct {
 	restarts          uint32 // automatic ones since somebody started it; services only
 }
 
-func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
+func greetBus(bus *dbus.Conn) error {
 	me := strconv.Itoa(os.Geteuid())
 	if err := bus.Auth([]dbus.Auth{dbus.AuthExternal(me)}); err != nil {
-		return s, fmt.Errorf("D-Bus: %w", err)
+		return fmt.Errorf("D-Bus: %w", err)
 	}
 	if err := bus.Hello(); err != nil {
-		return s, fmt.Errorf("D-Bus: %w", err)
+		return fmt.Errorf("D-Bus: %w", err)
 	}
+	return nil
+}
+
+func loadUnit(ctx context.Context, bus *dbus.Conn, unit string) (dbus.BusObject, error) {
 	var path dbus.ObjectPath
 	manager := bus.Object(systemdName, "/org/freedesktop/systemd1")
 	if err := manager.CallWithContext(ctx, systemdName+".Manager.LoadUnit", dbus.FlagNoAutoStart, unit).Store(&path); err != nil {
-		return s, fmt.Errorf("systemd: %w", err)
+		return nil, fmt.Errorf("systemd: %w", err)
 	}
-	object := bus.Object(systemdName, path)
+	return bus.Object(systemdName, path), nil
+}
+
+func queryUnit(ctx context.Context, bus *dbus.Conn, unit string) (s unitState, err error) {
+	object, err := loadUnit(ctx, bus, unit)
+	if err != nil {
+		return s, err
+	}
+
 	for _, p := range []struct {
 		name string
 		into *string

@@ -6,12 +6,14 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,6 +93,9 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 	for name, s := range units {
 		if string(path) == "/unit/"+hex.EncodeToString([]byte(name)) {
 			value := map[any]any{"LoadState": s.load, "ActiveState": s.active, "SubState": s.sub, "NRestarts": s.restarts}[m.Body[1]]
+			if m.Body[1] == "ConsistsOf" {
+				value = partsOf(units, name)
+			}
 			if s.active == "" {
 				value = uint32(7) // not a string
 			}
@@ -98,6 +103,63 @@ func answerCall(units map[string]unitState, m *dbus.Message) *dbus.Message {
 		}
 	}
 	return reply(dbus.TypeMethodReply, "?")
+}
+
+// partsOf returns the units whose names begin like that of another. As in systemd, an unloaded one is not listed.
+func partsOf(units map[string]unitState, whole string) []string {
+	parts := []string{}
+	for name, s := range units {
+		if name != whole && strings.HasPrefix(name, strings.TrimSuffix(whole, ".service")) && s.sub != "unloaded" {
+			parts = append(parts, name)
+		}
+	}
+	return parts
+}
+
+func TestAUnitWithoutAProcessFollowsItsInstances(t *testing.T) {
+	var (
+		exited   = unitState{"loaded", "active", "exited", 0}
+		running  = unitState{"loaded", "active", "running", 0}
+		starting = unitState{"loaded", "activating", "start", 0}
+		failed   = unitState{"loaded", "failed", "failed", 0}
+		stopped  = unitState{"loaded", "inactive", "dead", 0}
+		unloaded = unitState{"loaded", "inactive", "unloaded", 0}
+	)
+	type units = map[string]unitState
+
+	for _, row := range []struct {
+		name   string
+		probes []units // beside pg.service, which has exited unless it is listed
+		status catalog.Status
+		says   string
+	}{
+		{"its instance runs", []units{{"pg@15.service": running}}, catalog.Passing, "runs as pg@15.service: active (running)"},
+		{"its instance has crashed", []units{{"pg@15.service": failed}}, catalog.Critical, "runs as pg@15.service: failed"},
+		{"its instance is stopped", []units{{"pg@15.service": stopped}}, catalog.Critical, "inactive (dead)"},
+		{"its instance starts", []units{{"pg@14.service": failed, "pg@15.service": starting}}, catalog.Warning, "pg@15.service"},
+		{"one of two runs", []units{{"pg@14.service": stopped, "pg@15.service": running}}, catalog.Passing, "pg@15.service"},
+		{"systemd forgets a stopped instance", []units{{"pg@15.service": running}, {"pg@15.service": unloaded}}, catalog.Critical, "pg@15"},
+		{"a helper is no instance", []units{{"pg-helper.service": stopped}}, catalog.Passing, "pg.service: active (exited)"},
+		{"nor is a timer", []units{{"pg@15.timer": stopped}}, catalog.Passing, "pg.service: active (exited)"},
+		{"it has a process itself", []units{{"pg.service": running, "pg@15.service": failed}}, catalog.Passing, "pg.service: active"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			var now atomic.Pointer[units]
+			bus := serveBus(t, func(c net.Conn) { systemd(*now.Load())(c) })
+			open := stateless(probeOSService(bus, &crashLoop{}))
+
+			var res Result
+			for _, others := range row.probes {
+				all := units{"pg.service": exited}
+				maps.Copy(all, others)
+				now.Store(&all)
+				res = runProbe(t, open, catalog.CheckDefinition{OSService: "pg"}, longTimeout)
+			}
+			if res.Status != row.status || !strings.Contains(res.Output, row.says) {
+				t.Errorf("got %s %q, want %s, saying %q", res.Status, res.Output, row.status, row.says)
+			}
+		})
+	}
 }
 
 func TestOSService(t *testing.T) {
@@ -109,7 +171,7 @@ func TestOSService(t *testing.T) {
 		"e.service":     {"not-found", "inactive", "dead", 0},
 		"f.service":     {"loaded", "", "", 0},
 
-		"postgresql.service": {"loaded", "active", "exited", 0},
+		"firewall.service":   {"loaded", "active", "exited", 0},
 		"waits.service":      {"loaded", "activating", "auto-restart", 0},
 		"queued.service":     {"loaded", "activating", "auto-restart-queued", 0},
 		"again.service":      {"loaded", "activating", "start", 4},
@@ -124,7 +186,7 @@ func TestOSService(t *testing.T) {
 	}{
 		{"active", good, "nginx", longTimeout, catalog.Passing, "unit nginx.service: active (running)"},
 		{"with its suffix", good, "nginx.service", longTimeout, catalog.Passing, "active"},
-		{"without a process", good, "postgresql", longTimeout, catalog.Passing, "also passes if the program is dead"},
+		{"without a process", good, "firewall", longTimeout, catalog.Passing, "also passes if the program is dead"},
 		{"on its way", good, "b", longTimeout, catalog.Warning, "activating (start-pre)"},
 		{"with a dot", good, "php8.2-fpm", longTimeout, catalog.Passing, "unit php8.2-fpm.service: active"},
 		{"waits for a restart", good, "waits", longTimeout, catalog.Critical, "activating (auto-restart)"},
