@@ -42,6 +42,7 @@ type Checker struct {
 	remedy string                  // for a resolver that fails to validate muster's answers
 	alias  string                  // muster's answer, if that is only an alias
 	ttl    int                     // of muster's answer
+	zone   string                  // of the name; may be empty
 }
 
 // Hop is the result of one step of a lookup.
@@ -109,6 +110,7 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 	}
 
 	c.ttl = ours.TTL
+	c.zone = zoneOf(name, t.Zones)
 
 	if kind == Unbound {
 		c.unboundConfig(r, t)
@@ -140,6 +142,16 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		}
 	}
 	return r, nil
+}
+
+// zoneOf returns the zone that a name is in, or "".
+func zoneOf(name string, zones []string) string {
+	for _, zone := range zones {
+		if strings.HasSuffix(strings.ToLower(name), "."+strings.ToLower(zone)) {
+			return zone
+		}
+	}
+	return ""
 }
 
 // fallbacks reports each further server of resolv.conf that gives programs another answer than muster's.
@@ -228,6 +240,9 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 		r.add(hop, false, "%s does not follow the alias, and muster has no recursor for it: %s", who, RecursorsRemedy)
 	case c.alias != "" && theirs.Alias != "" && len(theirs.Addrs) == 0:
 		r.add(hop, false, "%s follows the alias, and answers %s for %s", who, theirs.Rcode, theirs.Alias)
+	case theirs.Rcode == "NOERROR" && len(theirs.Addrs) == 0 && c.passesPublicAddress(ctx, server):
+		r.add(hop, false, "%s asks muster, but drops private addresses from the answer, as a defence against DNS rebinding: "+
+			`add "rebind-domain-ok=/%s/" for dnsmasq, or "private-domain: %[2]s" for unbound, and restart it`, who, c.zone)
 	case len(theirs.Addrs) == 0:
 		r.add(hop, false, "%s answers %s: it does not ask muster", who, theirs.Rcode)
 	case !c.agrees(theirs.Addrs):
@@ -239,6 +254,19 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 	if len(theirs.Addrs) > 0 { // also if they differ from muster's, because the resolver may have kept them
 		c.warnOfLongerTTL(ctx, r, hop, server, theirs)
 	}
+}
+
+// passesPublicAddress reports whether a server gives muster's answer for a name that spells out a public address. A server
+// that guards against DNS rebinding lets that through, so it tells such a server from one that does not ask muster. Nothing
+// is sent to the address.
+func (c *Checker) passesPublicAddress(ctx context.Context, server netip.AddrPort) bool {
+	if c.zone == "" {
+		return false
+	}
+
+	public := netip.AddrFrom4([4]byte{1, 2, 3, 4})
+	reply, err := c.Query(ctx, server, fmt.Sprintf("%x.addr.%s", public.AsSlice(), c.zone))
+	return err == nil && slices.Contains(reply.Addrs, public)
 }
 
 // warnOfLongerTTL adds a warning if a server keeps answers for longer than muster allows.

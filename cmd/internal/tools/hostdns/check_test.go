@@ -150,3 +150,39 @@ func TestCheckOfDrawnAnswers(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestCheckRecognizesADefenceAgainstRebinding(t *testing.T) {
+	muster, resolver := netip.MustParseAddrPort("127.0.0.1:8600"), netip.MustParseAddrPort("127.0.0.1:53")
+	answer := func(address string) Reply {
+		return Reply{Rcode: "NOERROR", Addrs: []netip.Addr{netip.MustParseAddr(address)}}
+	}
+	empty := Reply{Rcode: "NOERROR"}
+
+	for _, row := range []struct {
+		name   string
+		public Reply // the resolver's answer for a name with a public address
+		says   string
+	}{
+		{"it drops only private addresses", answer("1.2.3.4"), `add "rebind-domain-ok=/sd.example/"`},
+		{"it has no address for any name", empty, "it does not ask muster"},
+	} {
+		c := &Checker{
+			Host: newHost(t, map[string]string{"/etc/resolv.conf": "nameserver 127.0.0.1\n"}),
+			Query: func(_ context.Context, server netip.AddrPort, name string) (Reply, error) {
+				switch {
+				case server == muster:
+					return answer("10.0.0.1"), nil
+				case name == "01020304.addr.sd.example":
+					return row.public, nil
+				}
+				return empty, nil
+			},
+		}
+
+		target := &Target{Server: muster, Zones: []string{"consul", "sd.example"}}
+		r, err := c.Check(t.Context(), target, Dnsmasq, resolver, "web.service.sd.example")
+		if err != nil || r.OK || !strings.Contains(r.Hops[1].Text, row.says) {
+			t.Errorf("%s: got %+v (%v), want a failure that says %q", row.name, r, err, row.says)
+		}
+	}
+}
