@@ -91,6 +91,15 @@ func (c *Client) SetMaintenance(ctx context.Context, serviceID string, on bool, 
 	if duration > 0 {
 		query.Set("expires", duration.String())
 	}
+	return c.putMaintenance(ctx, serviceID, query)
+}
+
+// EndDrain ends the drain of an instance of the agent, or of its node if the ID is empty. Other maintenance stays.
+func (c *Client) EndDrain(ctx context.Context, serviceID string) error {
+	return c.putMaintenance(ctx, serviceID, url.Values{"enable": {"false"}, "only-drain": {"true"}})
+}
+
+func (c *Client) putMaintenance(ctx context.Context, serviceID string, query url.Values) error {
 	path := "/v1/agent/maintenance"
 	if serviceID != "" {
 		path = "/v1/agent/service/maintenance/"

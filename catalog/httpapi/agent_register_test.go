@@ -88,6 +88,8 @@ func TestAgentWrites(t *testing.T) {
 		{"/v1/agent/maintenance?enable=false", "", 200, "", []string{`maintenance "" false ""`}},
 		{"/v1/agent/maintenance?enable=true&expires=10m", "", 200, "", []string{`maintenance "" true "" for 10m0s`}},
 		{"/v1/agent/service/maintenance/web-1?enable=true&expires=90s&reason=x", "", 200, "", []string{`maintenance "web-1" true "x" for 1m30s`}},
+		{"/v1/agent/service/maintenance/web-1?enable=false&only-drain", "", 200, "", []string{`end drain "web-1"`}},
+		{"/v1/agent/maintenance?enable=true&only-drain", "", 400, "only-drain", nil},
 		{"/v1/agent/maintenance?enable=true&expires=soon", "", 400, "expires", nil},
 		{"/v1/agent/maintenance?enable=true&expires=-1s", "", 400, "expires", nil},
 		{"/v1/agent/maintenance?enable=false&expires=1m", "", 400, "expires", nil},

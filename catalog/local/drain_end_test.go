@@ -81,6 +81,8 @@ func (d *deployment) do(steps string) {
 			_, err = d.Drain(nil, id, "")
 		case "enable", "disable":
 			err = d.SetMaintenance(nil, id, verb == "enable", "", 0)
+		case "end":
+			err = d.EndDrain(nil, id)
 		case "register":
 			d.register(catalog.CheckDefinition{})
 		case "threshold":
@@ -140,6 +142,10 @@ func TestTheEndOfADrain(t *testing.T) {
 		{"drained again", "drain web, it fails, disable web, drain web, it works, 5m", drained},
 		{"maintenance replaces the wait", "drain web, it fails, disable web, enable web, it works, 5m", drained},
 		{"ordinary maintenance", "enable web, it fails, disable web", ""},
+		{"ending only a drain", "drain web, end web", ""},
+		{"has the same wait", "drain web, it fails, end web, 50s", drained},
+		{"and keeps maintenance from before the drain", "enable web, drain web, end web, 5m", drained},
+		{"or from during the drain", "drain web, enable web, end web, 5m", drained},
 		{"no probe", "drain plain, disable plain", ""},
 		{"the check is removed", "drain web, it fails, disable web, remove port", ""},
 		{"a node", "drain node, disable node", ""},
@@ -211,7 +217,7 @@ func TestARestartEndsADrainWithTheSameWait(t *testing.T) {
 					case "enable":
 						err = agent.SetMaintenance(id, true, "", 0)
 					case "disable":
-						_, err = agent.endMaintenance(id)
+						_, err = agent.endMaintenance(id, false)
 					case "pass":
 						probe := catalog.LastProbe{Started: time.Now(), Result: catalog.Passing}
 						err = agent.Report(id, health.Result{Status: catalog.Passing, Seen: time.Now(), Probe: probe})

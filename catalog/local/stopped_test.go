@@ -59,7 +59,7 @@ func (h *containerHost) play(step string) {
 	case "drain":
 		_, err = h.store.Drain("a", "")
 	case "end":
-		_, err = h.store.endMaintenance("a")
+		_, err = h.store.endMaintenance("a", false)
 	case "expire":
 		h.store.Reap(time.Now().Add(2 * time.Hour))
 	case "remove":

@@ -29,7 +29,7 @@ func TestCommandLines(t *testing.T) {
 		{Args: "backup", Code: 2, Stderr: `"muster snapshot save FILE"`},
 		{Args: "leader", Code: 2, Stderr: `"muster operator raft list-peers"`},
 		{Args: "logs", Code: 2, Stderr: `"muster monitor"`},
-		{Args: "undrain", Code: 2, Stderr: `"muster maint -disable"`},
+		{Args: "undrain", Code: 2, Stderr: `"muster drain -end"`},
 		{Args: "services list", Code: 2, Stderr: `"muster catalog services"`},
 		{Args: "xylophone", Code: 2, Stderr: "there is no command \"xylophone\"\nRun"},
 		{Args: "connect proxy", Code: 2, Stderr: `there is no command "connect". muster has no service mesh. Programs find each other by DNS`},

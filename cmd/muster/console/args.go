@@ -121,7 +121,7 @@ var guessedCommands = map[string]string{
 	"nodes":         `"muster members" lists the agents, and "muster catalog nodes" all nodes`,
 	"restore":       `"muster snapshot restore FILE" restores a backup`,
 	"services list": `"muster catalog services" lists the services`,
-	"undrain":       `"muster maint -disable" ends the drain of this node, and with -service ID that of an instance`,
+	"undrain":       `"muster drain -end" ends the drain of this node, and with -service ID that of an instance`,
 }
 
 const logsAdvice = `"muster monitor" follows the agent's log. With the package, "journalctl -u muster" has its past`

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
@@ -21,6 +23,29 @@ import (
 
 // awaitedTimeout limits the lookup of the awaited checks, because a unit's start may wait for the command.
 const awaitedTimeout = 2 * time.Second
+
+// endDrain runs "drain -end".
+func (s *commandSet) endDrain(c *cli.Context) error {
+	for _, flag := range []string{"min-others", "reason", "stay", "wait"} {
+		if c.IsSet(flag) {
+			return console.Usagef(c, "-end cannot be combined with -%s", flag)
+		}
+	}
+
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	id := c.String("service")
+	if err := agent.EndDrain(c.Context, id); err != nil {
+		return err
+	}
+
+	console.Linef(s.Stdout, "%s is no longer drained", drainSubject(id))
+	s.warnOfWhatIsStillOut(c.Context, agent, id)
+	s.warnOfHolds(c, agent, id)
+	return nil
+}
 
 // warnOfWhatIsStillOut says which instances have other maintenance, or still wait after their drain. An empty ID means
 // all instances of the agent.
@@ -43,7 +68,7 @@ func (s *commandSet) warnOfWhatIsStillOut(ctx context.Context, agent *client.Cli
 	}
 }
 
-// warnOfOtherMaintenance names the maintenance that "maint -disable" has not ended. The node and each instance have their own.
+// warnOfOtherMaintenance names the maintenance that the command has not ended. The node and each instance have their own.
 func (s *commandSet) warnOfOtherMaintenance(checks []api.CheckStanding, id string) {
 	for _, k := range checks {
 		if catalog.OriginOfCheck(k.CheckID, k.ServiceID) != catalog.FromMaintenance || isDrainOver(&k) {
@@ -51,10 +76,12 @@ func (s *commandSet) warnOfOtherMaintenance(checks []api.CheckStanding, id strin
 		}
 
 		switch instance := terminal.Printable(k.ServiceID); {
-		case id == "" && instance != "":
+		case id == "" && instance == "":
+			console.Linef(s.Stderr, "The node is still out: it is in maintenance. To end that: %s maint -disable", s.Name)
+		case instance != "" && (id == "" || id == k.ServiceID):
 			console.Linef(s.Stderr, "%s is still out: it has its own maintenance or drain. To end that: %s maint -disable -service %s",
 				instance, s.Name, terminal.ShellWord(instance))
-		case id != "" && instance == "":
+		case instance == "":
 			console.Linef(s.Stderr, "%s is still out: its node is in maintenance or drained. To end that: %s maint -disable",
 				terminal.Printable(id), s.Name)
 		}

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"strings"
 	"testing"
 
 	"muster/catalog/api"
@@ -51,6 +52,29 @@ func TestMaintNamesWhatIsStillOut(t *testing.T) {
 		_, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": agent.Addr}, args...)
 		if code != 0 || stderr != row.want {
 			t.Errorf("%s: exit code %d and %q, want 0 and %q", row.name, code, stderr, row.want)
+		}
+	}
+}
+
+func TestEndingADrainKeepsMaintenance(t *testing.T) {
+	for _, row := range []struct{ args, checks, want string }{
+		{"-service web", "[]", ""},
+		{"-service web", `[{"CheckID": "_service_maintenance:web", "ServiceID": "web"}]`,
+			"web is still out: it has its own maintenance or drain. To end that: muster maint -disable -service web\n"},
+		{"", `[{"CheckID": "_node_maintenance"}]`, "The node is still out: it is in maintenance. To end that: muster maint -disable\n"},
+	} {
+		agent := consoletest.NewAgent(t, map[string]string{
+			"PUT /v1/agent/maintenance?enable=false&only-drain=true":             "200 ",
+			"PUT /v1/agent/service/maintenance/web?enable=false&only-drain=true": "200 ",
+
+			"GET /v1/agent/checks/standing": "200 " + row.checks,
+			"GET /v1/agent/self":            "403 Permission denied",
+		})
+
+		env := map[string]string{"MUSTER_HTTP_ADDR": agent.Addr}
+		_, stderr, code := consoletest.Run(t, program, "", env, strings.Fields("drain -end "+row.args)...)
+		if code != 0 || stderr != row.want {
+			t.Errorf("drain -end %s: exit code %d and %q, want 0 and %q", row.args, code, stderr, row.want)
 		}
 	}
 }

@@ -22,7 +22,12 @@ func withoutDNS(e consoletest.Example) consoletest.Example {
 	}
 
 	e.Responses[lookup] = response
-	e.Requests = strings.Replace(e.Requests, start, lookup+"\n"+start, 1)
+	requests := lookup + "\n" + start
+	if strings.Contains(start, "drain") && strings.Contains(start, "service=") && strings.HasPrefix(e.Responses[start], "200") {
+		requests += strings.Repeat("\n"+lookup, 2) // for copies, before and after the wait
+	}
+
+	e.Requests = strings.Replace(e.Requests, start, requests, 1)
 	return e
 }
 
@@ -52,6 +57,7 @@ func TestDrain(t *testing.T) {
 		{Args: "drain -stay", Responses: map[string]string{node: `200 {"Wait":"soon"}`}, Requests: node, Code: 1, Stderr: "a wait of"},
 		{Args: "drain -wait=-1s", Code: 2, Stderr: "-wait is negative"},
 		{Args: "drain -min-others -1", Code: 2, Stderr: "-min-others -1 is negative"},
+		{Args: "drain -end -wait 1s", Code: 2, Stderr: "-end cannot be combined with -wait"},
 		{Args: "drain web", Code: 2, Stderr: "unexpected argument"},
 	} {
 		withoutDNS(e).Check(t, program)

@@ -83,6 +83,8 @@ step 'maintenance takes out one copy, and a hold all'
 await_match 30 'maint warns' '*10.0.0.21:8080 stays in DNS through server1, server3*' muster server2 maint -enable -service reports-a
 finds reports "$both"
 muster server2 maint -disable -service reports-a
+exits 1 muster server2 drain -service reports-a -wait 1ms 2>&1 | has 'only this copy' || fail 'drain overlooks the copies'
+muster server2 drain -end -service reports-a
 follow server2 -enable
 finds reports 10.0.0.22
 follow server2 -disable

@@ -24,6 +24,13 @@ has NXDOMAIN /run/last-answer || fail "the instance was still in DNS: $(</run/la
 systemctl start web
 is 192.0.2.80 in_dns
 
+step 'maintenance outlasts a restart of the unit'
+muster maint -enable -service web >/dev/null 2>&1
+systemctl restart web
+[ "$(response in_dns)" = NXDOMAIN ] || fail 'the restart has ended the maintenance'
+muster maint -disable -service web >/dev/null
+is 192.0.2.80 in_dns
+
 step 'a drained unit starts while the agent is down'
 for signal in TERM KILL; do
   systemctl stop web
