@@ -7,7 +7,7 @@ import (
 
 // Ambiguity is input that has two meanings, each of which would harm somebody who has meant the other.
 //
-// One rule covers all such input. `muster validate` refuses it, and so does a running agent that does not have it yet,
+// One rule covers all such input. `muster validate` refuses it, and so does a reload that brings it for the first time,
 // because the author is then there to read the error. Nobody is there at a boot or an upgrade, where a refusal would take
 // working names out of DNS. So a start accepts the input with a fixed meaning, and logs that.
 type Ambiguity struct {
@@ -28,6 +28,7 @@ func (a Ambiguity) Warning() Problem {
 //
 // Without single_primary, a former primary gets its name back, and takes writes. With it, equal nodes such as Galera's
 // lose their name at the first failover. Their checks give the same replies, so only the user knows.
+// Only files can have such a rule; see [CheckDefinition.WhyOnlyInFiles].
 func (d *ServiceDefinition) AmbiguousRules() (found []Ambiguity) {
 	for n, rule := range d.TagRules {
 		if !rule.MayNeedSinglePrimary() {

@@ -50,19 +50,21 @@ func TestAReloadRefusesOnlyNewAmbiguousInput(t *testing.T) {
 	}
 }
 
-func TestARegistrationRefusesOnlyANewAmbiguousRule(t *testing.T) {
-	const register = "/v1/agent/service/register"
-	port := freshPort(t)
-	a := startAgent(t, "", map[string]string{"db.json": `{"service": ` + ambiguousRule("old", port) + `}`})
+// Only files can have a database check. If that changes, registrations need the rule of a reload.
+func TestARegistrationCannotBringAnAmbiguousRule(t *testing.T) {
+	a := startAgent(t, "", nil)
 
-	a.want("PUT", register, ambiguousRule("new", port), http.StatusBadRequest, `"single_primary": false`)
+	status, reply := a.call("PUT", "/v1/agent/service/register", ambiguousRule("db", freshPort(t)))
+	if status != http.StatusBadRequest {
+		t.Errorf("the registration gets %d %q, want a refusal", status, reply)
+	}
+}
 
-	// A registration without rules keeps those of the file.
-	a.mustPut(register, fmt.Sprintf(`{"name": "db", "id": "old", "address": "127.0.0.1", "port": %d}`, port))
-	a.mustPut(register, ambiguousRule("old", port))
-	a.mustPut(register, ambiguousRule("old", port))
+// Consul accepts such a check, and a refusal would take the program out of DNS.
+func TestARegistrationMayHaveTLSKeysWithoutTLS(t *testing.T) {
+	a := startAgent(t, "", nil)
 
-	decided := strings.Replace(ambiguousRule("old", port), `"exclusive"`, `"single_primary": true, "exclusive"`, 1)
-	a.mustPut(register, decided)
-	a.want("PUT", register, ambiguousRule("old", port), http.StatusBadRequest, `"single_primary": true`)
+	check := fmt.Sprintf(`{"TCP": "127.0.0.1:%d", "Interval": "1h", "TLSServerName": "a"}`, freshPort(t))
+	a.mustPut("/v1/agent/service/register", `{"Name": "web", "Check": `+check+`}`)
+	a.logged("tcp_use_tls")
 }

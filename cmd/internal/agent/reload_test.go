@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,7 +60,8 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 		t.Errorf("waiting are %s", got)
 	}
 	for key, was := range running {
-		if key != "NodeMeta" && key != "RestartNeededFor" && !reflect.DeepEqual(now[key], was) {
+		mayChange := slices.Contains([]string{"NodeMeta", "LeaveOnTerm", "RestartNeededFor"}, key)
+		if !mayChange && !reflect.DeepEqual(now[key], was) {
 			t.Errorf("%s was %v, is %v", key, was, now[key])
 		}
 	}
