@@ -48,7 +48,9 @@ await_match 30 'the servers hear that the check is gone' "*db*a*the tag's check 
 change_services a < <(guide_file_with_readers)
 await_match 30 'it is still kept out' '*Kept out:*db on a may lack writes*' why_on server
 
-step 'the agent of the new primary stops'
+step 'the agent of the new primary stops, and leaves the cluster'
+configure b leave '"leave_on_terminate": true'
+at b reload >/dev/null
 stop "${pid[b]}"
 stays_empty
 await_match 30 'why names the way out' '*run this on a: muster services force-primary -id db*' why_on server
