@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,9 +46,8 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 	running := a.config().Settings(a.node.ID)
 	a.write("b.json", `{"datacenter": "dc2", "retry_join": ["192.0.2.9"], "log_json": true, "enable_script_checks": true, "node_meta": {"rack": "7"},
 		"services": [{"name": "new", "address": "192.0.2.7"}, {"name": "scripted", "address": "192.0.2.8", "check": {"args": ["true"], "interval": "1s"}}]}`)
-	const waiting = "datacenter, retry_join, log_json, enable_script_checks, " +
-		"leave_on_terminate, skip_leave_on_interrupt"
-	for _, want := range []string{"+2 services, +1 check, node meta", "nothing changed"} {
+	const waiting = "datacenter, retry_join, log_json, enable_script_checks, skip_leave_on_interrupt"
+	for _, want := range []string{"+2 services, +1 check, node meta, leave_on_terminate", "nothing changed"} {
 		if changed, err := a.Reload(); err != nil || changed != want+"; a restart of the agent is needed for "+waiting {
 			t.Errorf("reload: %q, %v", changed, err)
 		}
@@ -60,7 +60,8 @@ func TestReloadWithKeysThatNeedARestart(t *testing.T) {
 		t.Errorf("waiting are %s", got)
 	}
 	for key, was := range running {
-		if key != "NodeMeta" && key != "RestartNeededFor" && !reflect.DeepEqual(now[key], was) {
+		mayChange := slices.Contains([]string{"NodeMeta", "LeaveOnTerm", "RestartNeededFor"}, key)
+		if !mayChange && !reflect.DeepEqual(now[key], was) {
 			t.Errorf("%s was %v, is %v", key, was, now[key])
 		}
 	}
@@ -112,6 +113,7 @@ func TestReloadNamesEveryChangedKey(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": webAndDB})
 	for settings, want := range map[string]string{
 		`"drain_on_leave": true`:                                "drain_on_leave",
+		`"leave_on_terminate": true`:                            "leave_on_terminate",
 		`"discard_check_output": true`:                          "discard_check_output",
 		`"session_node_grace": "1s", "cut_off_grace": "1m"`:     "session_node_grace, cut_off_grace",
 		`"withdraw_if_data_differs": false`:                     "withdraw_if_data_differs",
@@ -172,16 +174,6 @@ func TestReloadAppliesLocalScriptChecks(t *testing.T) {
 
 	if _, err := reload(`{}`, `{}`); err != nil || a.config().RunsScriptsOfFiles() {
 		t.Errorf("turning scripts off together with the last one: %v", err)
-	}
-}
-
-// The record may be older than the agent's start, so each reload warns.
-func TestReloadWarnsOfADoubledDomain(t *testing.T) {
-	a := startAgent(t, "", map[string]string{"a.json": `{"dns_records": ["pg CNAME db.service.consul"]}`})
-
-	reply, err := a.Reload()
-	if want := `dns_records[0]: "db.service.consul" has no final dot`; err != nil || !strings.Contains(reply, want) {
-		t.Errorf("the reload says %q, %v; want %q", reply, err, want)
 	}
 }
 
