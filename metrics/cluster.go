@@ -68,7 +68,7 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	})
 	c.outOfReach = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_dns_hosts_out_of_reach",
-		Help: "Hosts that the catalog has as alive, and that this agent cannot reach. Always 0 without dns_config.prefer_reachable.",
+		Help: "Hosts that the catalog has as alive, and that this agent cannot reach. Always 0 if dns_config.prefer_reachable is off.",
 	})
 	reg.MustRegister(c.outOfReach)
 

@@ -40,8 +40,11 @@ type peer struct {
 type host struct {
 	peer
 
-	// answered is set once any attempt has succeeded. A host that has never answered is probably behind a firewall that
-	// blocks gossip between clients. That firewall may well admit callers, so the host's losses do not count.
+	// answered is set once the host has accepted or refused a connection. A host that never has is probably behind a
+	// firewall that blocks gossip between clients. That firewall may well admit callers, so its losses do not count.
+	//
+	// A ping is not enough. Behind a one-way firewall, the host's own gossip opens a hole for our pings, which closes
+	// when it has been silent for a while. Its healthy instances would then leave the answers.
 	answered bool
 	last     result // of the last attempt that counted
 
@@ -51,6 +54,7 @@ type host struct {
 
 	alive bool      // gossip listed it as alive at the last look
 	due   time.Time // the earliest time for a suspect's next attempt
+	delay int       // the rounds that a newcomer still waits for its first attempt
 }
 
 // record takes the result of an attempt.
@@ -75,7 +79,9 @@ func (h *host) recordSuccess(r result, now time.Time) {
 	if r == connected && h.answered && h.last == replied {
 		h.suspect = true
 	}
-	h.answered = true
+	if r == connected {
+		h.answered = true
+	}
 
 	switch {
 	case !h.suspect:

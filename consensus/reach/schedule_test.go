@@ -158,18 +158,19 @@ func TestLossesAndCleanSeconds(t *testing.T) {
 		suspect, out  bool
 	}{
 		{"a host that has never answered", "llllll", false, false},
+		{"a host that has answered only pings", "rrllllll", false, false},
 		{"a refused connection is an answer", "clll", true, true},
-		{"two losses", "rll", true, false},
-		{"three losses", "rlll", true, true},
-		{"three losses among successes", "rlrrrrlrrrrl", true, true},
-		{"losses with five clean seconds between", "rllrrrrrrl", true, false},
-		{"four clean seconds", "rlllrrrrr", true, true},
-		{"five clean seconds", "rlllrrrrrr", false, false},
-		{"a connection is as clean as a ping", "rlllcccccc", false, false},
-		{"a missed ping", "rc", true, false},
-		{"an agent that stays frozen", "rcccccccc", false, false},
-		{"void attempts are no losses", "rlvvvvvv", true, false},
-		{"void attempts are not clean", "rlllvvvvvvv", true, true},
+		{"two losses", "crll", true, false},
+		{"three losses", "crlll", true, true},
+		{"three losses among successes", "crlrrrrlrrrrl", true, true},
+		{"losses with five clean seconds between", "crllrrrrrrl", true, false},
+		{"four clean seconds", "crlllrrrrr", true, true},
+		{"five clean seconds", "crlllrrrrrr", false, false},
+		{"a connection is as clean as a ping", "crlllcccccc", false, false},
+		{"a missed ping", "crc", true, false},
+		{"an agent that stays frozen", "crcccccccc", false, false},
+		{"void attempts are no losses", "crlvvvvvv", true, false},
+		{"void attempts are not clean", "crlllvvvvvvv", true, true},
 	} {
 		var h host
 		for n, letter := range tc.history {
@@ -221,6 +222,31 @@ func TestNewMemberIsTriedAtOnce(t *testing.T) {
 	})
 }
 
+// Every agent of a large pool hears of a new host within a second or two.
+func TestConnectionsToANewMemberAreSpread(t *testing.T) {
+	members := make([]gossip.Member, 1000)
+	for n := range members {
+		members[n] = gossip.Member{Name: fmt.Sprint("h", n), Status: gossip.Failed}
+	}
+	members[0].Status = gossip.Alive
+
+	agentsByRound := map[int]int{}
+	for range 200 {
+		s := newSchedule("me", func(string) bool { return false })
+		s.setMembers(slices.Clone(members))
+
+		for round := range 20 {
+			if len(s.round(time.Time{})) > 0 {
+				agentsByRound[round]++
+			}
+		}
+	}
+
+	if len(agentsByRound) != 8 {
+		t.Errorf("the agents try it in the rounds %v, want all rounds of two seconds", agentsByRound)
+	}
+}
+
 func TestHostsAreForgotten(t *testing.T) {
 	for name, event := range map[string]func(*pool){
 		"the catalog fails it": func(p *pool) { p.register("h0", catalog.Critical) },
@@ -246,7 +272,7 @@ func TestMemoryFollowsTheMembers(t *testing.T) {
 	s := newSchedule("me", func(string) bool { return true })
 	for n := range 1000 {
 		s.setMembers([]gossip.Member{{Name: fmt.Sprint("h", n), Status: gossip.Alive}})
-		for _, r := range []result{replied, lost, lost, lost} {
+		for _, r := range []result{connected, lost, lost, lost} {
 			s.record(s.turns[0].peer, r, time.Time{})
 		}
 	}

@@ -95,8 +95,12 @@ func (t *Tracker) track(ctx context.Context, reloaded <-chan struct{}, attempts 
 	defer cancel()
 
 	s := newSchedule(t.cfg.Node, t.serves)
-	membersChanged := t.readMembers(s)
 	outcomes := make(chan outcome)
+
+	// Reading the members takes long in a large pool, where they also change often. So after one change, further ones
+	// wait for the next round: wake is membersChanged, or else nil.
+	membersChanged := t.readMembers(s)
+	wake := membersChanged
 
 	var lastRound, nextPublication time.Time
 	timer := time.NewTimer(0)
@@ -114,13 +118,21 @@ func (t *Tracker) track(ctx context.Context, reloaded <-chan struct{}, attempts 
 				return
 			}
 
-		case <-membersChanged:
+		case <-wake:
 			membersChanged = t.readMembers(s)
+			wake = nil
 
 		case o := <-outcomes:
 			s.record(o.peer, o.result, time.Now())
 
 		case <-timer.C:
+			select {
+			case <-membersChanged:
+				membersChanged = t.readMembers(s)
+			default:
+			}
+			wake = membersChanged
+
 			lastRound = time.Now()
 			for _, a := range s.round(lastRound) {
 				attempts.Go(func() { t.try(ctx, a, outcomes) })
@@ -191,7 +203,7 @@ func (t *Tracker) resultOf(ctx context.Context, a attempt) result {
 		return void
 	case answered:
 		return connected
-	case a.withoutPing: // a ping might have been answered, and the host is out of reach already
+	case a.withoutPing: // a ping might have been answered, and a loss would change nothing
 		return void
 	case delay >= maxOwnDelay: // the replies may have waited in this agent's sockets
 		return void

@@ -254,6 +254,19 @@ func TestHostReturnsAlthoughTCPIsBlocked(t *testing.T) {
 	})
 }
 
+// The firewall admits our pings only for a while after the host has sent us something, and never a connection.
+func TestOneWayFirewall(t *testing.T) {
+	onLAN(t, "the host stays in reach", func(l *lan) {
+		l.reload(false)
+		l.block("me>a tcp")
+		l.reload(true)
+		l.stays("", 10*time.Second)
+
+		l.block("me>a")
+		l.stays("", time.Minute)
+	})
+}
+
 func TestReload(t *testing.T) {
 	onLAN(t, "off forgets everything", func(l *lan) {
 		l.block("me>a")

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -81,9 +80,9 @@ func TestPreferReachableFollowsAReload(t *testing.T) {
 		both := near.addr() + " " + far.addr()
 		near.resolves("both instances", web, both)
 
-		set := func(on bool) {
-			near.write("reachable.json", fmt.Sprintf(`{"dns_config": {"prefer_reachable": %t}}`, on))
-			near.mustPut("/v1/agent/reload", "")
+		turnOff := func(a *testAgent) {
+			a.write("reachable.json", `{"dns_config": {"prefer_reachable": false}}`)
+			a.mustPut("/v1/agent/reload", "")
 		}
 		require := func(when string, a *testAgent, want string) {
 			t.Helper()
@@ -92,12 +91,12 @@ func TestPreferReachableFollowsAReload(t *testing.T) {
 			}
 		}
 
-		set(true)
+		turnOff(far)
 		time.Sleep(time.Second)
 		t.cutBetween("c1", "c2")
 		time.Sleep(10 * time.Second)
-		require("with the key", near, near.addr())
-		require("at the agent without it", far, both)
+		require("by default", near, near.addr())
+		require("at the agent that has it off", far, both)
 
 		near.logged("this agent cannot reach some hosts", "hosts=c2")
 		near.shows("/metrics", 200, "muster_dns_hosts_out_of_reach 1")
@@ -105,7 +104,7 @@ func TestPreferReachableFollowsAReload(t *testing.T) {
 		near.shows("/v1/dns/explain?name="+web, 200, `"OutOfReach":true`)
 		near.shows("/v1/health/service/web?passing", 200, far.addr())
 
-		set(false)
+		turnOff(near)
 		require("after the key is turned off", near, both)
 		near.shows("/metrics", 200, "muster_dns_hosts_out_of_reach 0")
 	})
