@@ -151,7 +151,8 @@ func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 	defer abort(nil)
 	begun, replies, probed := time.Now(), u.state().replies, false
 	x := exchange{Resolver: r, to: u, timeout: timeout, late: func(urgent bool) {
-		if !probed && f.mayLoop(u) && !u.isDown() && u.allowProbe(time.Now(), urgent) {
+		// A name that the host's servers send back is refused, so it cannot loop.
+		if !probed && !r.isSystem && f.mayLoop(u) && !u.isDown() && u.allowProbe(time.Now(), urgent) {
 			probed = true
 			r.spawn(func() { r.probeLoop(ctx, abort, u, f.question, timeout) })
 		}

@@ -11,6 +11,7 @@ import (
 type Explanation struct {
 	Name      string // the name that is forwarded
 	Domain    string // of the rule that applies; "." for the rule for all other names
+	OfSystem  bool   // no rule applies, and the upstreams are those of a [System]
 	Random    bool   // the upstreams are asked in random order
 	Upstreams []ExplainedUpstream
 	Missing   []error // why a file or a host name has no address

@@ -77,6 +77,13 @@ func (s *flights) join(f *flight) *flight {
 	return f
 }
 
+// has reports whether a flight is under way.
+func (s *flights) has(key flightKey) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byKey[key] != nil
+}
+
 func (s *flights) finish(f *flight) {
 	s.mu.Lock()
 	delete(s.byKey, f.key)

@@ -16,6 +16,8 @@ import (
 const (
 	// pingInterval is the pause between two pings of an upstream that is down.
 	pingInterval = time.Second
+	// systemPingTime ends the pings of a [System]. In a closed network, the servers in resolv.conf never answer.
+	systemPingTime = time.Minute
 	// minDelay is the shortest time after which a reply is late. A healthy resolver needs tens of milliseconds to
 	// recurse.
 	minDelay = 50 * time.Millisecond
@@ -133,6 +135,11 @@ func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error
 			if h.replies != replies || rt.upstreams[u.addr] != u {
 				return
 			}
+			if r.isSystem && time.Since(h.downSince) > systemPingTime {
+				u.forgetFailure()
+				return
+			}
+
 			query := h.pingQuery()
 			if turn%2 == 1 { // a simple server may ignore all but ordinary queries for its own names
 				query = h.missed.query(true, false)
@@ -140,6 +147,13 @@ func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error
 			_ = r.ping(u, query, rt.Timeout) // a reply is recorded where it arrives
 		}
 	})
+}
+
+// forgetFailure gives an upstream that is down its usual place in the order again.
+func (u *upstream) forgetFailure() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.health.downSince = time.Time{}
 }
 
 // check pings an upstream whose reply is overdue, to tell a slow name from a silent server.

@@ -30,7 +30,10 @@ func (r *Resolver) peek(key []byte, now time.Time) peeked {
 		return peeked{inHosts: true}
 	}
 	e := rt.cache.get(key)
-	if e == nil || e.reply.err != nil {
+	if e == nil {
+		return peeked{}
+	}
+	if e.reply.err != nil && !r.isSystem {
 		return peeked{}
 	}
 	switch age := max(now.Sub(e.put), 0); {

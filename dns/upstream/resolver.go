@@ -52,6 +52,8 @@ type Deps struct {
 	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	// Beat times the looks at resolv.conf and the hosts file.
 	Beat *wait.Beat
+	// ResolvConf is the path of the host's resolv.conf, for [Resolver.System].
+	ResolvConf string
 }
 
 // Resolver forwards questions to upstreams and caches their replies. It is safe for concurrent use.
@@ -63,7 +65,7 @@ type Resolver struct {
 	beat    *wait.Beat
 
 	routes   atomic.Pointer[routes]
-	own      atomic.Pointer[[]netip.AddrPort] // where this server listens; set from Start on
+	own      *atomic.Pointer[[]netip.AddrPort] // where this server listens; empty until Start
 	flights  flights
 	patient  atomic.Bool // see DisableHedging
 	probes   *loopProbes
@@ -71,6 +73,9 @@ type Resolver struct {
 	renewals chan struct{} // one token per renewal in the background
 	idle     socketPool
 	buffers  sync.Pool // of *[maxReply]byte
+
+	system   *System // nil without Deps.ResolvConf
+	isSystem bool    // this resolver is the inside of a System
 
 	// Only Start and Reload set these.
 	started       bool
@@ -91,8 +96,9 @@ func New(cfg Config, deps Deps) *Resolver {
 		log: deps.Logger, metrics: deps.Metrics, dial: deps.Dial, lookup: deps.Lookup, beat: deps.Beat,
 		probes: newLoopProbes(), loopLog: throttle.Log{Interval: time.Minute, MaxInterval: time.Hour},
 		renewals: make(chan struct{}, maxRenewals), buffers: sync.Pool{New: func() any { return new([maxReply]byte) }},
-		stopFollowing: func() {},
+		stopFollowing: func() {}, own: new(atomic.Pointer[[]netip.AddrPort]),
 	}
+	r.SetOwn(nil)
 	if r.dial == nil {
 		r.dial = new(net.Dialer).DialContext
 	}
@@ -104,6 +110,9 @@ func New(cfg Config, deps Deps) *Resolver {
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.routes.Store(newRoutes(cfg, nil, nil, &routes{}))
+	if deps.ResolvConf != "" {
+		r.system = newSystem(r, deps)
+	}
 	return r
 }
 
@@ -114,6 +123,10 @@ func (r *Resolver) Close() {
 	r.mu.Unlock()
 	r.running.Wait()
 	r.idle.close()
+
+	if r.system != nil {
+		r.system.r.Close()
+	}
 }
 
 // spawn runs work in the background, unless the resolver is closed.
@@ -215,22 +228,30 @@ func (r *Resolver) Resolve(ctx context.Context, q Question, client netip.Addr) R
 func (r *Resolver) resolveExpired(ctx context.Context, f *flight, expired *entry) Reply {
 	waiting, cancel := context.WithTimeout(ctx, staleWait)
 	defer cancel()
-	var reply Reply
-	if renewed := r.renew(f); renewed == nil {
-		reply, _ = r.fly(waiting, f)
-	} else {
-		select {
-		case reply = <-renewed:
-		case <-waiting.Done():
-			reply.err = errCanceled
-		}
-	}
+
+	reply := r.flyInBackground(waiting, f)
 	if reply.err == nil {
 		r.metrics.LookedUp("miss")
 		return reply
 	}
 	r.metrics.LookedUp("stale")
 	return expired.aged(time.Since(expired.put))
+}
+
+// flyInBackground is fly with a query that goes on when ctx ends, unless too many do so already.
+func (r *Resolver) flyInBackground(ctx context.Context, f *flight) Reply {
+	renewed := r.renew(f)
+	if renewed == nil {
+		reply, _ := r.fly(ctx, f)
+		return reply
+	}
+
+	select {
+	case reply := <-renewed:
+		return reply
+	case <-ctx.Done():
+		return Reply{err: errCanceled}
+	}
 }
 
 // renew asks the upstreams in the background. It returns nil if too many renewals are running.
@@ -289,13 +310,20 @@ func (r *Resolver) Flush(name string) (int, error) {
 		return 0, err
 	}
 	lowerName(domain)
-	return r.flush(func(e *entry) bool {
+
+	matches := func(e *entry) bool {
 		asked := e.key[:len(e.key)-keySuffix]
 		for len(asked) > len(domain) {
 			asked = asked[1+asked[0]:]
 		}
 		return asked == string(domain) || e.reply.mentions(name)
-	}), nil
+	}
+
+	removed := r.flush(matches)
+	if r.system != nil {
+		removed += r.system.r.flush(matches)
+	}
+	return removed, nil
 }
 
 func (r *Resolver) flush(match func(*entry) bool) int {

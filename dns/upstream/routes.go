@@ -127,6 +127,10 @@ func (r *Resolver) Reload(cfg Config) {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
 	r.reload(cfg)
+
+	if r.system != nil {
+		r.system.reload(cfg)
+	}
 }
 
 func (r *Resolver) reload(cfg Config) {
@@ -163,11 +167,16 @@ func (r *Resolver) reload(cfg Config) {
 // Start reads the files, looks up the host names, and follows them until Close. own are the addresses that this server
 // listens on, which are never upstreams.
 func (r *Resolver) Start(own []netip.AddrPort) {
+	r.SetOwn(own)
+	r.follow()
+}
+
+// follow is Start for a resolver that knows this server's addresses.
+func (r *Resolver) follow() {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
 
 	r.started = true
-	r.SetOwn(own)
 	r.reload(r.routes.Load().Config)
 }
 

@@ -82,6 +82,8 @@ type Options struct {
 	Host hostaddr.Host
 	// Resolve looks up the names of agents to join. Nil means the system's resolver.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	// ResolvConf is the path of the host's resolv.conf, as in [dns.Deps]. Empty means that the host has none.
+	ResolvConf string
 	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
 	FormerAddr netip.Addr
 	// Cloned is why the agent before this one has left its node to another host, or nil. This agent then only reads.
