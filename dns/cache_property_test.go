@@ -81,10 +81,11 @@ func newPair(t *rapid.T) *pair {
 	for range rapid.IntRange(0, 20).Draw(t, "rows") {
 		p.change(t)
 	}
+	weights := rapid.SampledFrom([][]int{{1, 2, 3}, {0, 1, 2}, {1, 5, 5}}).Draw(t, "weights of the crowd")
 	for i := range rapid.SampledFrom([]int{0, 0, 40, 90}).Draw(t, "crowd") {
 		instance := &catalog.Instance{
 			ID: fmt.Sprint("crowd", i), Name: "s0", Address: fmt.Sprintf("10.9.0.%d", i), Port: i,
-			Weights: catalog.Weights{Passing: i % 3}, DNS: &catalog.InstanceDNS{Priority: i / 60},
+			Weights: catalog.Weights{Passing: weights[i%3]}, DNS: &catalog.InstanceDNS{Priority: i / 60},
 		}
 		if i%5 == 0 {
 			instance.TaggedAddresses = map[string]catalog.ServiceAddress{"lan_ipv6": {Address: fmt.Sprintf("2001:db8:9::%x", i)}}
@@ -282,6 +283,10 @@ func drawAddress(t *rapid.T, of string) string {
 		return "www.example.com"
 	case n == 3:
 		return "s0.service.dc2.consul"
+	case n == 38:
+		return "127.0.0.1"
+	case n == 39:
+		return "::1"
 	case n < 8:
 		return fmt.Sprintf("2001:db8::%x", n)
 	}
@@ -380,7 +385,7 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 		}
 	}
 	w := &dnstest.Writer{From: client, OverUDP: udp}
-	want := withSameAliases(t, unpack(t, got), func() []byte { return exchange(w, p.slow, query) }) // a recursor would give an error
+	want := withSame(t, drawsIn, unpack(t, got), func() []byte { return exchange(w, p.slow, query) }) // a recursor would give an error
 	if maxSize := udpLimit(unpack(t, query), client); udp && len(got) > maxSize {
 		t.Fatalf("%d octets over UDP for a client that takes %d", len(got), maxSize)
 	}
@@ -391,18 +396,29 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	return true
 }
 
-// withSameAliases asks until the reply has drawn the same host names as another. It gives up after many tries.
-func withSameAliases(t *rapid.T, like *mdns.Msg, ask func() []byte) (reply []byte) {
-	aliases := func(m *mdns.Msg) string {
-		all := slices.DeleteFunc(slices.Concat(m.Answer, m.Extra), func(rr mdns.RR) bool { return rr.Header().Rrtype != mdns.TypeCNAME })
-		return strings.ToLower(fmt.Sprint(sections(&mdns.Msg{Answer: all})))
-	}
+// withSame asks until the reply has drawn the same as another. It gives up after many tries.
+func withSame(t *rapid.T, drawn func(*mdns.Msg) string, like *mdns.Msg, ask func() []byte) (reply []byte) {
 	for range 500 {
-		if reply = ask(); aliases(unpack(t, reply)) == aliases(like) {
+		reply = ask()
+		if drawn(unpack(t, reply)) == drawn(like) {
 			break
 		}
 	}
 	return reply
+}
+
+// aliasesIn returns the host names that a reply has drawn.
+func aliasesIn(m *mdns.Msg) string {
+	all := slices.DeleteFunc(slices.Concat(m.Answer, m.Extra), func(rr mdns.RR) bool { return rr.Header().Rrtype != mdns.TypeCNAME })
+	return strings.ToLower(fmt.Sprint(sections(&mdns.Msg{Answer: all})))
+}
+
+// drawsIn adds the number of addresses, which depends on the light ones that a reply has drawn.
+func drawsIn(m *mdns.Msg) string {
+	if qtype := m.Question[0].Qtype; qtype != mdns.TypeA && qtype != mdns.TypeAAAA && qtype != mdns.TypeANY {
+		return aliasesIn(m)
+	}
+	return fmt.Sprint(aliasesIn(m), len(m.Answer), m.Truncated)
 }
 
 // udpLimit returns the size limit of a UDP reply. On loopback only the client's size counts.
@@ -467,12 +483,13 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 // universe returns the answer to a query without any limit of size or count.
 func (p *pair) universe(t *rapid.T, like *mdns.Msg, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
-	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
+	cfg.ARecordLimit = math.MaxUint16 // with any limit, no address is light
+	cfg.UDPAnswerLimit = 0
 	h, err := dns.NewHandler(cfg, p.src, dnstest.NewDeps())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return unpack(t, withSameAliases(t, like, func() []byte { return dns.FullReply(h, query, udp) }))
+	return unpack(t, withSame(t, aliasesIn, like, func() []byte { return dns.FullReply(h, query, udp) }))
 }
 
 // sameSize reports whether all answer records have the same size, so that all selections do.

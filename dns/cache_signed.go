@@ -34,10 +34,9 @@ func (b *builder) resolveSignedFrom(q resolve.Question, view resolve.View) (a re
 		return b.cachedSignature(set, &due)
 	}}
 	switch err := s.Sign(q.Name, q.Type, &a); {
-	case needsWholeAnswer(err, &view):
-		view.OutOfReach = nil
+	case needsWholeAnswer(err, &a, &view):
 		b.deps.Draws = nil
-		return b.resolveSignedFrom(q, view)
+		return b.resolveSignedFrom(forWholeAnswer(q, view))
 	case errors.Is(err, errNoServer):
 		return b.resolveUnsigned(q)
 	case err != nil:
@@ -48,7 +47,7 @@ func (b *builder) resolveSignedFrom(q resolve.Question, view resolve.View) (a re
 	if len(due.sets) > 0 {
 		b.h.fetcher.later(due)
 	}
-	if b.h.fetcher != nil {
+	if b.h.fetcher != nil && mayBeShortened(&a, &view) {
 		b.h.fetcher.wholeAnswer(b.set, signed, view) // only to have its signatures at hand
 	}
 	if hasType(a.Answer, dns.TypeSOA) {
@@ -103,6 +102,7 @@ func (b *builder) resolveUnsigned(q resolve.Question) (a resolve.Answer, ok bool
 		return a, true
 	}
 	b.deps.Draws = nil
+	q.AllAddresses = false // only a signature is a reason for the whole answer
 	a = b.set.resolver.ResolveTracked(q, b.view, b.rng, b.deps)
 	a.Unsigned = resolve.NotSigned
 	return a, true

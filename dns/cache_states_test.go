@@ -122,6 +122,10 @@ service n1 web id=w1 addr=10.1.0.1 port=80 tags=blue,v1 alpn=h2
 service n2 web id=w2 addr=10.1.0.2 port=80 tags=blue,v1 alpn=h2
 service n1 one id=o1 addr=10.2.0.1
 service n2 one id=o2 addr=10.2.0.2
+service n1 canary id=c1 addr=10.3.0.1 weights=5/1
+service n2 canary id=c2 addr=10.3.0.2
+service n1 sidecar id=s1 addr=127.0.0.1
+service n2 sidecar id=s2
 service n1 hosted addr=www.example.com port=5432
 service n1 replicas id=r1 addr=a.example.com port=5432
 service n1 replicas id=r2 addr=b.example.com port=5432
@@ -133,6 +137,7 @@ service n1 down status=critical
 var everyKindOfName = []string{
 	"web.service.consul. A", "web.service.consul. AAAA", "web.service.consul. HTTPS", "_web._tcp.service.consul. SRV",
 	"v1.blue.web.service.consul. A", "one.service.consul. A", "down.service.consul. A", "none.service.consul. A",
+	"canary.service.consul. A", "sidecar.service.consul. A",
 	"hosted.service.consul. A", "hosted.service.consul. SRV", "replicas.service.consul. A", "away.service.consul. A",
 	"web.service.dc2.consul. A", "none.service.dc2.consul. A", "web.service.dc9.consul. A", "far.node.dc2.consul. A",
 	"web.service.all.dcs.consul. A", "remote.service.nearest.dcs.consul. A",
@@ -204,7 +209,7 @@ func TestRepeatedQueriesAreCached(t *testing.T) {
 		{state: "signed", signed: true, enter: func(*testing.T, *state.State, *agentSource) {}, slow: []string{"consul. SOA"}},
 		{
 			state: "signed, and no server signs", signed: true, enter: func(_ *testing.T, _ *state.State, s *agentSource) { s.age = time.Hour },
-			slow: []string{"one.service.consul. A", "replicas.service.consul. A"},
+			slow: []string{"one.service.consul. A", "canary.service.consul. A", "replicas.service.consul. A"},
 		},
 	} {
 		t.Run(c.state, func(t *testing.T) {
@@ -222,7 +227,7 @@ func TestRepeatedQueriesAreCached(t *testing.T) {
 				a := newAgent(t, src, servers)
 				for _, ask := range everyKindOfName {
 					query := dnstest.PackQueryWith(t, ask, func(m *mdns.Msg) { m.SetEdns0(1232, c.signed).RecursionDesired = true })
-					for range 50 { // enough to draw each of two answers
+					for range 120 { // enough to draw each of two answers, also one with a chance of a fifth
 						a.serve(query, dnstest.Localhost)
 					}
 					built, allocations := a.costOfRepeating(query)

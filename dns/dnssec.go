@@ -20,9 +20,9 @@ var errNoSignature = errors.New("the signature is not cached")
 // and says why. A validator rejects it as it would SERVFAIL, and all other clients go on.
 func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Question, view resolve.View) resolve.Answer {
 	a, err := h.sign(ctx, set, signedQuestion(q), view)
-	if needsWholeAnswer(err, &view) {
-		view.OutOfReach = nil
-		a, err = h.sign(ctx, set, signedQuestion(q), view)
+	if needsWholeAnswer(err, &a, &view) {
+		whole, wholeView := forWholeAnswer(signedQuestion(q), view)
+		a, err = h.sign(ctx, set, whole, wholeView)
 	}
 
 	if err == nil {
@@ -49,12 +49,25 @@ func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Qu
 	return a
 }
 
-// needsWholeAnswer reports whether to try again with the hosts that are out of reach, after signing has failed.
+// needsWholeAnswer reports whether to try again with the hosts that are out of reach and with all light addresses,
+// after signing has failed.
 //
 // A client in a cut-off zone gets no signature for its shorter answer, and a validator would reject every lookup. It may
 // still have the signature of the whole answer, in which at least some addresses work.
-func needsWholeAnswer(err error, view *resolve.View) bool {
-	return errors.Is(err, errNoServer) && view.OutOfReach != nil
+func needsWholeAnswer(err error, a *resolve.Answer, view *resolve.View) bool {
+	return errors.Is(err, errNoServer) && mayBeShortened(a, view)
+}
+
+// mayBeShortened reports whether an answer may differ from the whole one.
+func mayBeShortened(a *resolve.Answer, view *resolve.View) bool {
+	return view.OutOfReach != nil || a.DrewLight
+}
+
+// forWholeAnswer returns the question and the view that give the whole answer.
+func forWholeAnswer(q resolve.Question, view resolve.View) (resolve.Question, resolve.View) {
+	q.AllAddresses = true
+	view.OutOfReach = nil
+	return q, view
 }
 
 // signedQuestion returns a question whose answer can be signed. Its names are lower case, so that one signature fits

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	"muster/dns/balance"
 	"muster/dns/dnssec"
 	"muster/dns/internal/answers"
 	"muster/dns/internal/wire"
@@ -176,6 +177,7 @@ func CheckPatches(h *Handler, failed func(what string)) *int {
 		a, b := *resp, *rebuilt
 		for _, i := range []*answers.Response{&a, &b} {
 			i.Watches, i.Size, i.Cell, i.Instances, i.Patch.Sample = nil, 0, 0, 0, nil
+			i.Patch.Weights = balance.Weights{}
 		}
 		if !reflect.DeepEqual(a, b) {
 			failed(fmt.Sprintf("patched\n%+v\nanew\n%+v", a, b))

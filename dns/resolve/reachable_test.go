@@ -46,20 +46,19 @@ func viewWithFarNodes(rows *state.State) resolve.View {
 
 // verdictsFor returns the nodes that are in an answer, and after a slash those that it leaves out as out of reach.
 func verdictsFor(t *testing.T, view resolve.View, ask string, change func(*resolve.Config)) string {
-	r := resolver(t, func(c *resolve.Config) {
-		c.PreferReachable = true
-		if change != nil {
-			change(c)
-		}
-	})
+	e := resolver(t, change).Explain(question(t, ask), view, rand.New(rand.NewPCG(1, 1)))
+	return nodesByVerdict(e, resolve.OutOfReach)
+}
 
+// nodesByVerdict returns the nodes that are in an answer, and after a slash those with another verdict.
+func nodesByVerdict(e resolve.Explanation, other resolve.Verdict) string {
 	nodes := map[resolve.Verdict][]string{}
-	for _, c := range r.Explain(question(t, ask), view, rand.New(rand.NewPCG(1, 1))).Steps[0].Considered {
+	for _, c := range e.Steps[0].Considered {
 		nodes[c.Verdict] = append(nodes[c.Verdict], c.Node.Name)
 		slices.Sort(nodes[c.Verdict])
 	}
 
-	text := strings.Join(nodes[resolve.Answered], " ") + " / " + strings.Join(nodes[resolve.OutOfReach], " ")
+	text := strings.Join(nodes[resolve.Answered], " ") + " / " + strings.Join(nodes[other], " ")
 	return strings.TrimSuffix(text, " / ")
 }
 

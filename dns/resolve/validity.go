@@ -64,6 +64,7 @@ type Dependencies struct {
 	Service string          // the service whose instances were answered, if any
 	Sample  []state.RowRef  // a few of the instances
 	Coupled bool            // some record depends on more than one instance
+	Weights balance.Weights // of the instances that have an address record
 	only    []catalog.Entry // if not nil, replaces the instances of Service
 }
 
@@ -115,6 +116,12 @@ func (w *Dependencies) addService(name string, live []candidate) {
 	w.Service = name
 	for _, i := range [...]int{0, len(live) / 2, len(live) - 1} {
 		w.Sample = append(w.Sample, state.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
+	}
+}
+
+func (w *Dependencies) setWeights(weights balance.Weights) {
+	if w != nil {
+		w.Weights = weights
 	}
 }
 

@@ -64,6 +64,7 @@ func (b *Buffers) Pack(q *Query, m *dns.Msg, a *resolve.Answer, deps *resolve.De
 	}
 	if patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
 		resp.Patch.Service, resp.Patch.Sample = deps.Service, deps.Sample
+		resp.Patch.Weights = deps.Weights
 	} else {
 		resp.Patch = patchInfo{}
 	}
@@ -166,6 +167,9 @@ func (p *packer) packDraw(resp *Response, records []dns.RR, from resolve.Draw, g
 	if c.Weighted() && c.Keep > maxWeighted {
 		return false
 	}
+	if from.Light != nil {
+		c.light = from.Light.InOrder(order)
+	}
 	c.at = make([]uint32, 0, len(records)+1)
 	for _, i := range order {
 		if !p.addRecord(resp, c, records[i]) {
@@ -194,7 +198,7 @@ func (p *packer) packDraw(resp *Response, records []dns.RR, from resolve.Draw, g
 	} else {
 		c.tail = c.commonTail(resp.data)
 	}
-	if len(glue) > 0 || !c.Even(len(records)) || c.smallest < int(resp.maxRecord) {
+	if len(glue) > 0 || c.light != nil || !c.Even(len(records)) || c.smallest < int(resp.maxRecord) {
 		resp.selection = c
 	}
 	return true
@@ -292,7 +296,7 @@ func targetOf(rr dns.RR) (target string, ok bool) {
 // bytes estimates the selection's memory use.
 func (c *selection) bytes() int {
 	const itself, perTarget, perRecord = 160, 24, 12
-	n := itself + 4*(cap(c.at)+cap(c.targetOf)) + c.Plan.Bytes()
+	n := itself + 4*(cap(c.at)+cap(c.targetOf)) + c.Plan.Bytes() + c.light.Bytes()
 	for _, t := range c.targets {
 		n += perTarget + perRecord*cap(t)
 	}

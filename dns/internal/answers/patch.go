@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog/state"
+	"muster/dns/balance"
 	"muster/dns/internal/wire"
 )
 
@@ -16,6 +17,9 @@ type patchInfo struct {
 	Service string         // empty if the response cannot be patched
 	order   []ringPosition // one per selectable record
 	Sample  []state.RowRef // a few of the instances
+
+	// Weights covers those of the instances, and also of the ones that patches have removed.
+	Weights balance.Weights
 
 	// Generation and Version are those of the snapshot that the records are from.
 	Generation state.Generation
@@ -47,7 +51,14 @@ func (resp *Response) Merge(part *Response, changed map[uint64]bool, witness uin
 	if len(resp.Patch.order) == 0 || len(part.Patch.order) == 0 {
 		return nil
 	}
+
+	weights := resp.Patch.Weights.Union(part.Patch.Weights)
+	if weights.MayBeLight() { // the changed instances may be light, or make others light
+		return nil
+	}
+
 	next := *resp
+	next.Patch.Weights = weights
 	next.takeDate(part)
 	next.selection = nil
 	next.maxRecord = 0

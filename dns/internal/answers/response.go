@@ -198,6 +198,8 @@ type selection struct {
 	at       []uint32 // offset of each record, and the end of the last
 	smallest int      // size of the smallest record
 
+	light *balance.Light // set if each reply draws among light addresses; all records then have the same size
+
 	// targets holds the glue of each target. targetOf maps a record to its target, and is nil if there is no glue.
 	targets  [][]glueRecord
 	targetOf []uint32
@@ -212,31 +214,36 @@ func (resp *Response) record(i uint32) []byte {
 // writeSelection appends to msg[:n] as many records as fit in limit bytes, then their glue. It sets the counts and TC.
 func (resp *Response) writeSelection(msg []byte, n, limit int, to *ReplyParams, p *balance.Picker) (end int, whole bool) {
 	c := resp.selection
-	picks := resp.picks(limit-n, to, p)
+	picks, whole := resp.picks(limit-n, to, p)
 	first := n
 	for _, i := range picks {
 		n += copy(msg[n:], resp.record(i))
 	}
 	wire.AddCount(msg[6:], len(picks))
 	switch {
-	case len(picks) < c.Keep:
+	case !whole:
 		if to.MarkTC {
 			msg[2] |= wire.BitTC
 		}
 	case c.targetOf != nil:
 		return resp.writeGlue(msg, first, n, limit, picks)
 	}
-	return n, len(picks) == c.Keep
+	return n, whole
 }
 
-// picks selects as many records as fit in space bytes.
-func (resp *Response) picks(space int, to *ReplyParams, p *balance.Picker) []uint32 {
+// picks selects as many records as fit in space bytes. whole is false if the reply should have more.
+func (resp *Response) picks(space int, to *ReplyParams, p *balance.Picker) (picks []uint32, whole bool) {
 	c := resp.selection
+	if c.light != nil {
+		return p.PickLight(&c.Plan, c.light, space/c.smallest, to.Seed)
+	}
+
 	sizes := c.at
 	if c.smallest == int(resp.maxRecord) {
 		sizes = nil // all have the same size
 	}
-	return p.Pick(&c.Plan, min(c.Keep, space/c.smallest), to.Seed, sizes, space)
+	picks = p.Pick(&c.Plan, min(c.Keep, space/c.smallest), to.Seed, sizes, space)
+	return picks, len(picks) == c.Keep
 }
 
 // glueRecord locates one additional record in a packed response. Its owner is a pointer to the target name, which is
