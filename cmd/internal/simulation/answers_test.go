@@ -162,6 +162,9 @@ func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 	if how.do && c.Signing && h.Datacenter == model.Home && len(got) > 0 && signed {
 		c.checkSignature(h, r)
 	}
+	if want.Drawn {
+		return fmt.Sprint(mdns.RcodeToString[r.Rcode], " with light addresses, TTL ", ttl)
+	}
 	if want.Limit > 0 || want.AnyWeight || q.Kind == model.NameServersName {
 		return fmt.Sprint(mdns.RcodeToString[r.Rcode], " ", len(got), " records, TTL ", ttl)
 	}

@@ -18,10 +18,14 @@ func (w *World) ExpectInZone(server string, q Question) Expectation {
 	at := w.hosts[server].Settings
 	at.Limit, at.PreferLocal = 0, false
 	at.PreferReachable = false
+	at.inZone = true
 	return w.expect(server, at, q)
 }
 
 func (w *World) expect(agent string, at Settings, q Question) (e Expectation) {
+	at.asker.Node = w.hosts[agent].Node
+	at.asker.Datacenter = w.hosts[agent].Datacenter
+
 	in := w.viewOf(agent, q.Datacenter)
 	if (q.Kind == ServersName || q.Kind == NameServersName) && !w.Calm() {
 		in = stale // without servers, an agent keeps the last instances of a name, whatever was promised
@@ -176,16 +180,13 @@ func (s state) hasTags(tags []string) bool {
 
 // record returns the record of a selected instance, or "".
 func (s state) record(q Question) string {
-	address, port, weight := cmp.Or(s.Address, s.node.Address), s.Port, s.Weight
+	address, port := cmp.Or(s.Address, s.node.Address), s.Port
 	if q.Kind == PortName {
 		port = s.AdminPort
 	}
-	if s.status == Warning || s.warns {
-		weight = 1
-	}
 	switch q.Type {
 	case "SRV":
-		return fmt.Sprint(s.Priority, " ", weight, " ", port, " ", address)
+		return fmt.Sprint(s.Priority, " ", s.weight(), " ", port, " ", address)
 	case "PTR":
 		return s.ID + `\.` + s.node.Name
 	}
@@ -211,6 +212,7 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 	surely = func(s state) bool { return inByStatus(s) && !s.mayYield }
 	surely, possibly = yieldToBetter(instances, surely, possibly)
 	e.TTLs = ttlsOf(instances, surely, possibly)
+	surely, possibly = yieldLoopback(at, q, instances, surely, possibly)
 
 	// yield leaves an instance out if one that precedes it is in, and counts.
 	yield := func(precedes func(a, b state) bool, counts, mayCount func(state) bool) {
@@ -238,6 +240,12 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 		},
 			passing, func(s state) bool { return passing(s) || mayKeep })
 	}
+
+	e.AnyWeight = w.guardOf(q.Subject) == SlowStart && (in == stale || !w.quietFor(q.Datacenter, SlowStartTime))
+	isLight := mayBeLight(at, q, instances, possibly, e.AnyWeight)
+	heavy := func(s state) bool { return surely(s) && !isLight(s) }
+	e.Drawn = oneSometimes(instances, func(s state) bool { return possibly(s) && isLight(s) })
+
 	for _, ways := range instances {
 		var records []string
 		for _, s := range ways {
@@ -245,12 +253,11 @@ func (w *World) expectInstances(in view, at Settings, q Question, tags []string)
 				records = append(records, s.record(q))
 			}
 		}
-		if !always(ways, surely) {
+		if !always(ways, heavy) {
 			records = append(records, "")
 		}
 		e.add(records...)
 	}
-	e.AnyWeight = w.guardOf(q.Subject) == SlowStart && (in == stale || !w.quietFor(q.Datacenter, SlowStartTime))
 	return e
 }
 

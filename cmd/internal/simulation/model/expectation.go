@@ -13,6 +13,7 @@ type Expectation struct {
 	Limit     int      // if positive, an answer has a subset of this size
 	TTLs      []int    // the possible TTLs; nil: any
 	AnyWeight bool     // the weights of SRV records are not known
+	Drawn     bool     // two answers in a row may differ in their light addresses
 	// Exists and Absent say that NXDOMAIN is wrong, or the only right answer.
 	Exists, Absent bool
 }
@@ -103,6 +104,7 @@ func either(cases []Expectation) Expectation {
 			e.May = insert(e.May, r)
 		}
 		e.TTLs, e.Limit, e.AnyWeight = append(e.TTLs, c.TTLs...), max(e.Limit, c.Limit), e.AnyWeight || c.AnyWeight
+		e.Drawn = e.Drawn || c.Drawn
 		e.Exists, e.Absent = e.Exists && c.Exists, e.Absent && c.Absent
 	}
 	return e

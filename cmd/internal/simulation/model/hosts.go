@@ -25,6 +25,10 @@ type Settings struct {
 	Record      string `json:",omitempty"` // the address of the configured record www
 
 	PreferReachable bool `json:",omitempty"`
+
+	// The model sets these for one question.
+	asker  struct{ Node, Datacenter string }
+	inZone bool // the records are those of a zone transfer
 }
 
 func (h Host) nodeRow() NodeRow { return NodeRow{h.Node, h.Address, h.Zone, h.Rack} }
