@@ -21,8 +21,9 @@ type Explanation struct {
 	// Forwarding is set if recursors would resolve the rest. If Names is empty, that is the question's own name, and Rcode
 	// and Reason are what a client gets that does not ask for recursion.
 	Forwarding *ExplainedForwarding `json:",omitempty"`
-	// NoRecursorFor is the target of the last alias, if it is outside the zones and the agent has no recursor for it.
-	// The answer then has no address, and only a resolver that follows aliases itself finds one.
+	// NoRecursorFor is the target of the last alias, if it is outside the zones and neither a recursor nor a name
+	// server of the agent's host would get it. The answer then has no address, and only a resolver that follows aliases
+	// itself finds one.
 	NoRecursorFor string `json:",omitempty"`
 	Message       ExplainedMessage
 	Agent         ExplainedAgent
@@ -32,6 +33,7 @@ type Explanation struct {
 type ExplainedForwarding struct {
 	Name      string // the question's name, or the target of its last alias
 	Domain    string // of the rule that applies; "." for the rule for all other names
+	OfHost    bool   `json:",omitempty"` // no rule applies to an alias's target, so Recursors are the servers in resolv.conf
 	Strategy  string // "sequential" or "random"
 	Recursors []ExplainedRecursor
 	Missing   []string // why a file or a host name of the rule has no address
@@ -151,6 +153,9 @@ type ExplainedInstance struct {
 	Late bool `json:",omitempty"`
 	// OutOfReach says that the asked agent cannot reach its host. If that takes the instance out, Verdict is "out-of-reach".
 	OutOfReach bool `json:",omitempty"`
+	// Light is set if its address has a small weight, to the fraction of the answers that have it. In the others, Verdict
+	// is "not-drawn".
+	Light *float64 `json:",omitempty"`
 	// Datacenter is set if the name covers several datacenters.
 	Datacenter string `json:",omitempty"`
 	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.

@@ -25,8 +25,8 @@ func bareAliasRows(e *api.Explanation) [][]string {
 	}
 
 	return [][]string{
-		{"No address:", "this agent has no recursor for " + e.NoRecursorFor + ", so it answers only with the alias"},
-		{"", "Programs that ask it directly or through dnsmasq find nothing"},
+		{"No address:", "this agent has no recursor for " + e.NoRecursorFor + ", and no other server is in /etc/resolv.conf"},
+		{"", "It answers only with the alias. Programs that ask it directly or through dnsmasq find nothing"},
 		{"Remedy:", hostdns.RecursorsRemedy},
 	}
 }
@@ -37,7 +37,10 @@ func forwardingRows(f *api.ExplainedForwarding) [][]string {
 		return [][]string{{"Forwarded:", f.Name}, {"Not shown:", "the rule, the recursors and the cache, because " + f.Withheld}}
 	}
 	rule := "all other names"
-	if f.Domain != "." {
+	switch {
+	case f.OfHost:
+		rule = "the target of an alias has no recursor, so the host's name servers get it"
+	case f.Domain != ".":
 		rule = "names in " + f.Domain + " (dns_config.recursor_domains)"
 	}
 	if len(f.Recursors) > 1 {
@@ -59,7 +62,19 @@ func forwardingRows(f *api.ExplainedForwarding) [][]string {
 			rows = append(rows, []string{"", record})
 		}
 	}
+	if f.OfHost {
+		rows = append(rows, hostServerRows()...)
+	}
 	return rows
+}
+
+// hostServerRows says when an alias lacks addresses. The cache cannot show that, because a reply from /etc/hosts, such as
+// Debian's 127.0.1.1, has no TTL.
+func hostServerRows() [][]string {
+	return [][]string{
+		{"Left out:", "all addresses, if these servers fail, do not know the name, or take over 0.5 s"},
+		{"", "a loopback address, unless the caller is on loopback too"},
+	}
 }
 
 func recursorText(r api.ExplainedRecursor) string {

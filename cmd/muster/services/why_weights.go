@@ -1,18 +1,32 @@
 package services
 
-import "muster/catalog/api"
+import (
+	"slices"
 
-// idleWeightRows says so if the instances in an answer have different weights that change nothing.
-//
-// Weights decide which addresses a limited answer has. They do not order a complete answer, because glibc, dnsmasq and
-// unbound would sort or rotate it again.
-func idleWeightRows(n *api.ExplainedName, recordType string) [][]string {
+	"muster/catalog/api"
+)
+
+// weightRows says what the weights of the instances do to an answer with addresses, if they differ.
+func weightRows(n *api.ExplainedName, recordType string) [][]string {
 	hasAddresses := recordType == "A" || recordType == "AAAA"
 	isLimited := n.Of > 0
 	if !hasAddresses || isLimited {
 		return nil
 	}
 
+	if slices.ContainsFunc(n.Considered, isLight) {
+		return [][]string{{"Weights:", "an address with at most a fifth of the highest weight is in only some answers. " +
+			"The others are in all"}}
+	}
+	return idleWeightRows(n)
+}
+
+func isLight(c api.ExplainedInstance) bool { return c.Light != nil }
+
+// idleWeightRows says so if the instances in a complete answer have different weights, which then change nothing.
+//
+// Weights do not order an answer, because glibc, dnsmasq and unbound would sort or rotate it again.
+func idleWeightRows(n *api.ExplainedName) [][]string {
 	weights := map[int]bool{}
 	addresses := map[string]bool{}
 	for _, c := range n.Considered {

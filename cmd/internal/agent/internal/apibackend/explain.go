@@ -122,7 +122,7 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Datacenter: c.Datacenter, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: describeVerdict(c),
-		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late, OutOfReach: c.OutOfReach,
+		Checks: make([]api.ExplainedCheck, len(c.Checks)), Late: c.Late, OutOfReach: c.OutOfReach, Light: c.Light,
 	}
 	switch {
 	case c.Health == health.Deregistered:
@@ -161,6 +161,8 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 // describeVerdict says why an instance is in an answer, or why it is not.
 func describeVerdict(c *resolve.Considered) string {
 	switch {
+	case c.Light != nil:
+		return fmt.Sprintf("has a small weight, so it is in only %.2g %% of the answers", 100**c.Light)
 	case c.OutOfReach && c.Verdict.In():
 		return "this agent cannot reach its host, but no others can take its place"
 	case c.Late && c.Verdict.In():

@@ -24,7 +24,7 @@ func forwarding(e *upstream.Explanation) (out *api.ExplainedForwarding, recursor
 		return nil, recursors
 	}
 	out = &api.ExplainedForwarding{
-		Name: e.Name, Domain: e.Domain, Strategy: resolve.Sequential,
+		Name: e.Name, Domain: e.Domain, OfHost: e.OfSystem, Strategy: resolve.Sequential,
 		Recursors: []api.ExplainedRecursor{}, Missing: []string{}, Cached: []api.CachedAnswer{},
 	}
 	if e.Random {
