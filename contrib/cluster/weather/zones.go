@@ -85,9 +85,17 @@ func zoneLayout(prefer string) layout {
 		h.zone = string(zoneNames[(n-1)%len(zoneNames)])
 
 		settings := h.agent.Settings
-		if prefer == "local" || (prefer == "reachable" && !h.otherRelease) {
+		preferences := map[string]bool{}
+		if prefer == "local" {
+			preferences["prefer_local"] = true
+		}
+		if prefer != "reachable" && !h.otherRelease { // the other program may not know the key
+			preferences["prefer_reachable"] = false
+		}
+
+		settings["dns_config"] = preferences
+		if prefer == "local" || !h.otherRelease {
 			settings["locality"] = map[string]string{"region": "eu", "zone": h.zone}
-			settings["dns_config"] = map[string]bool{"prefer_" + prefer: true}
 		}
 		if !h.server && h.zone != "a" {
 			settings["services"] = []any{service("api")}

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # a part of run.sh
-# A watch writes HAProxy's servers, and a canary gets its share of a glibc caller's requests. At the end, the service web
-# and HAProxy are as the part "web" has left them.
+# A watch writes HAProxy's servers, and a canary gets its share of the requests of glibc and of HAProxy. At the end, the
+# service web and HAProxy are as the part "web" has left them.
 
 open_page use/lookups.md
 on server3 cp /etc/haproxy/haproxy.cfg /root/haproxy.former
@@ -75,21 +75,33 @@ for host in web1 server2; do
   on $host cp /etc/muster.d/web.json /root/web.former
   define $host '"weights"' web
 done
-await_match 30 'why says that the weights do nothing yet' '*Weights:*no effect*' call muster why web
-
 define server3 '"canary"' web
 is "$(address_of server3)" lookup canary.web
-count_addresses() { lookup web | wc -l; }
-is 1 count_addresses
-call muster why web | has_no 'no effect' || fail 'why still says that the weights do nothing'
+await_match 30 'why explains the light address' '*in only 10 % of the answers*' call muster why web
 
-# Each curl resolves the name anew, with glibc. The canary should get 600 / 21 = 29 requests, and would get about 200
-# without the weights. Chance leaves the range below less than once in a million runs.
-# shellcheck disable=SC2016 # the caller's shell expands it
-shell server1 'for _ in $(seq 600); do curl -fsS -m 5 web.service.consul:8080; done' >"$tmp/greetings"
-to_canary=$(matches -c server3 "$tmp/greetings")
-((to_canary >= 6 && to_canary <= 60)) || fail "the canary has got $to_canary of 600 requests"
-echo "ok: the canary has got $to_canary of 600 requests"
+# canary_gets LEAST MOST HOST URL: counts how many of 600 requests from a host reach the canary. Each curl resolves the
+# name anew, with glibc. Chance leaves the ranges below less than once in a million runs.
+canary_gets() {
+  local count
+  shell "$3" "for _ in \$(seq 600); do curl -fsS -m 5 $4; done" >"$tmp/greetings"
+  count=$(matches -c server3 "$tmp/greetings")
+  ((count >= $1 && count <= $2)) || fail "the canary has got $count of 600 requests from $3 to $4"
+  echo "ok: the canary has got $count of 600 requests from $3 to $4"
+}
+
+step 'the canary and glibc'
+# On the canary's own host, glibc takes it whenever the answer has it: 60 times, and without the weights 600 times. On
+# another host, glibc may prefer another instance in every answer.
+on server3 muster resolver apply >/dev/null
+canary_gets 25 105 server3 web.service.consul:8080
+on server3 muster resolver remove >/dev/null
+canary_gets 0 105 server1 web.service.consul:8080
+
+step 'the canary and HAProxy'
+# HAProxy goes round by weight, so the canary gets 600 / 21 = 29 requests, and without the weights 200.
+haproxy_has_canary() { shell server1 "curl -fsS -m 5 '$(address_of server3)/?[1-21]'" | matches -c server3; }
+is 1 haproxy_has_canary
+canary_gets 20 40 server1 "$(address_of server3)"
 
 on server3 rm /etc/muster.d/web.json
 on server3 muster reload

@@ -35,8 +35,7 @@ agent() {
   start_agent "n$1" "$net.$1" -config-file "$tmp/agent.json" -retry-join "$net.1" -retry-join "$net.2" "${@:2}"
   pid[$1]=$!
 }
-echo '{"dns_config": {"prefer_reachable": true}}' >"$tmp/reachable.json"
-for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3 -config-file "$tmp/reachable.json"; done
+for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3; done
 echo '{}' >"$tmp/cache.json"
 agent 4 -config-file "$tmp/cache.json"
 answers muster 1 2 3 4
