@@ -94,7 +94,7 @@ step 'the canary and glibc'
 # another host, glibc may prefer another instance in every answer.
 on server3 muster resolver apply >/dev/null
 canary_gets 25 105 server3 web.service.consul:8080
-on server3 muster resolver remove >/dev/null
+on server3 muster resolver undo >/dev/null
 canary_gets 0 105 server1 web.service.consul:8080
 
 step 'the canary and HAProxy'
