@@ -146,6 +146,8 @@ type setup struct {
 	configDir string // empty: a new one
 	machine   string // the name of its host in virtual time; empty: the node's
 	cloned    error  // see Options.Cloned
+
+	resolvConf string // empty: the host has none
 }
 
 // noNumber is the value of setup.expect for a server with neither bootstrap nor bootstrap_expect.
@@ -226,6 +228,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	a.log = log
 	opts := Options{
 		Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: network, FallbackEpoch: "test", Cloned: s.cloned,
+		ResolvConf: s.resolvConf,
 	}
 	if v, virtual := t.(*virtualT); virtual {
 		opts.Resolve = v.resolve
