@@ -56,3 +56,15 @@ func TestLimitsAndStandBysBeyondPlainAnswers(t *testing.T) {
 		t.Errorf("signed answers have %v, and a transfer %d of those", seen, transferred)
 	}
 }
+
+// A client without a server falls back to the whole answer, and an agent of an older release has no other.
+func TestServerSignsAllLightAddresses(t *testing.T) {
+	view := resolve.View(dnstest.SourceOf(webOn(t, "n1, n2 weights=0/0")))
+	signer := resolve.Signer{Resolver: resolver(t, nil), View: view, Rand: rand.New(rand.NewPCG(1, 1))}
+
+	q := resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA, Signed: true, AllAddresses: true}
+	whole := signer.Resolver.Resolve(q, view, signer.Rand).Answer
+	if len(whole) != 2 || !signer.Confirm(&dnssec.Set{Records: whole}) {
+		t.Errorf("want two addresses and a signature for %v", whole)
+	}
+}
