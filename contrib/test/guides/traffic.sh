@@ -73,7 +73,7 @@ open_page use/maintenance.md
 add_web server3
 for host in web1 server2; do
   on $host cp /etc/muster.d/web.json /root/web.former
-  define $host '"weights"' web
+  define $host '"passing": 2560' web
 done
 define server3 '"canary"' web
 is "$(address_of server3)" lookup canary.web
