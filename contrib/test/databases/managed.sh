@@ -22,6 +22,8 @@ create_primary a
 cp db.pem db-ca.pem
 echo "${ip[a]} orders.example.com" >>hosts
 ip address add 192.0.2.53/32 dev lo
+echo 'nameserver 192.0.2.53' >resolv.conf
+mount --bind resolv.conf /etc/resolv.conf
 spawn dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --bind-interfaces --listen-address=192.0.2.53
 
 step 'three servers check it, and a client resolves its alias'
@@ -34,7 +36,7 @@ for host in server server2 server3; do
   guide json '"name": "orders"' >$host.d/orders.json
   at $host reload >/dev/null
 done
-add_client b < <(guide json recursors)
+add_client b <<<'{}'
 is "${ip[a]}" orders b
 passing() { api server '/v1/health/service/orders?passing' | jq length; }
 is 3 passing
