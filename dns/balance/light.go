@@ -17,7 +17,10 @@ func (w Weights) Union(o Weights) Weights {
 }
 
 // MayBeLight reports whether the range is so wide that an address can be light.
-func (w Weights) MayBeLight() bool { return w.Highest > 0 && w.Lowest*lightFactor <= w.Highest }
+func (w Weights) MayBeLight() bool { return w.Highest > 0 && w.IsLight(w.Lowest) }
+
+// IsLight reports whether a weight is light beside the highest one.
+func (w Weights) IsLight(weight int) bool { return weight*lightFactor <= w.Highest }
 
 // Light says which answers have the light addresses of a service. It is immutable.
 //
@@ -39,7 +42,7 @@ type place struct{ from, length int32 }
 // NewLight returns the wheel for the shares of some addresses, or nil if every answer has them all. That is also so if
 // more than half are light, as when most instances warn, because the few others would get all their load.
 func NewLight(shares []Share, heaviest int) *Light {
-	isLight := func(s Share) bool { return s.Weight*lightFactor <= heaviest }
+	isLight := func(s Share) bool { return Weights{Highest: heaviest}.IsLight(s.Weight) }
 
 	count := 0
 	for _, s := range shares {

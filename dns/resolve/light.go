@@ -4,6 +4,7 @@ package resolve
 
 import (
 	"net/netip"
+	"slices"
 
 	"muster/dns/balance"
 )
@@ -25,7 +26,21 @@ func (l *lookup) lightOf(in []candidate, shares []balance.Share) *balance.Light 
 	}
 
 	l.snap.markCoupled(true) // also if most are light, because one more heavy instance can end that
+	if hasHeavyInDoubt(in, weights) {
+		return nil
+	}
 	return balance.NewLight(shares, weights.Highest)
+}
+
+// hasHeavyInDoubt reports whether an instance that every answer has may not work. No address is light then.
+//
+// Suppose that both stable instances have died, and a brake keeps them in DNS. Their healthy canary is the only address
+// that works, so it must not be missing from nine answers of ten.
+func hasHeavyInDoubt(in []candidate, weights balance.Weights) bool {
+	return slices.ContainsFunc(in, func(c candidate) bool {
+		inDoubt := c.kept || c.late || c.outOfReach
+		return inDoubt && !weights.IsLight(c.weight)
+	})
 }
 
 // usesLight reports whether the answer may leave out light addresses. A limit draws by weight itself, and would count

@@ -29,11 +29,12 @@ func (l *lookup) isOthersLoopback(c *candidate) bool {
 // withoutOthersLoopback returns the candidates without those on the loopback of other hosts. It does not modify its
 // argument.
 //
-// They all stay if no other candidate has an address. Such a name is usually that of a sidecar which every host runs,
-// so 127.0.0.1 is right for the callers behind a central resolver.
+// They all stay if no other healthy candidate has an address. Such a name is usually that of a sidecar which every host
+// runs, so 127.0.0.1 is right for the callers behind a central resolver.
 func withoutOthersLoopback(live []candidate) []candidate {
 	rest := filterCandidates(live, func(c *candidate) bool { return !c.othersLoopback })
-	if len(rest) == len(live) || !slices.ContainsFunc(rest, func(c candidate) bool { return !c.at.none() }) {
+	canReplace := func(c candidate) bool { return !c.kept && !c.at.none() }
+	if len(rest) == len(live) || !slices.ContainsFunc(rest, canReplace) {
 		return live
 	}
 

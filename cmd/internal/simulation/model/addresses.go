@@ -14,7 +14,7 @@ func (s state) onOthersLoopback(at Settings, dc string) bool {
 	return ip.IsLoopback() && !isOwn
 }
 
-// yieldLoopback leaves out the instances on the loopback of other hosts, if the name has any other.
+// yieldLoopback leaves out the instances on the loopback of other hosts, if the name has another healthy one.
 func yieldLoopback(at Settings, q Question, instances [][]state, surely, possibly func(state) bool) (_, _ func(state) bool) {
 	if at.inZone || q.Kind == InstanceName {
 		return surely, possibly
@@ -22,7 +22,7 @@ func yieldLoopback(at Settings, q Question, instances [][]state, surely, possibl
 
 	yields := func(s state) bool { return s.onOthersLoopback(at, q.Datacenter) }
 	mayHaveOther := oneSometimes(instances, func(s state) bool { return possibly(s) && !yields(s) })
-	hasOther := oneAlways(instances, func(s state) bool { return surely(s) && !yields(s) })
+	hasOther := oneAlways(instances, func(s state) bool { return surely(s) && !yields(s) && !s.critical() })
 	if q.Kind == AllName { // the other may be in another datacenter
 		mayHaveOther = true
 	}
