@@ -112,6 +112,14 @@ func TestMinOthersCountsEndpoints(t *testing.T) {
 		{"a machine outlasts the node that checks it", first, "-stay -min-others 1", "stays in DNS", true},
 		{"and counts once", first, "-stay -min-others 2", "has 1 other healthy instance,", false},
 		{
+			"workers without a port are separate programs", "a@n1@10.0.0.1:0@healthy b@n1@10.0.0.1:0@healthy c@n1@10.0.0.1:0@healthy",
+			"-service a -min-others 2", "", true,
+		},
+		{
+			"a machine without a port still has copies", "a@n1@10.0.0.21:0@healthy a@n2@10.0.0.21:0@healthy",
+			"-service a -min-others 1", "has 0 other healthy instances", false,
+		},
+		{
 			"each node has its own loopback", "a@n1@127.0.0.1:80@healthy a@n2@127.0.0.1:80@healthy a@n3@127.0.0.1:80@healthy",
 			"-service a -min-others 2", "", true,
 		},
