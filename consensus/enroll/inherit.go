@@ -19,10 +19,10 @@ func LastHolder(snap *state.Snapshot, node string) *enrolment.Host {
 }
 
 // ServicesOf returns the services that the last holder of a node name may register. None means any service. A host's
-// policy says so, with the changes of operators. A revocation moves the limit into the host's row. One below
-// [catalog.LevelHosts] did not, and has left only the invitation.
+// policy says so, with the changes of operators. A revocation moves the limit into the host's row.
 //
-// known is false if no list of names expresses the limit.
+// known is false if no list of names expresses the limit, or if it is lost. The host's invitation is no substitute, because
+// an operator may have narrowed the policy since.
 func ServicesOf(snap *state.Snapshot, node string) (services []string, known bool) {
 	h := LastHolder(snap, node)
 	if h == nil {
@@ -33,11 +33,6 @@ func ServicesOf(snap *state.Snapshot, node string) (services []string, known boo
 	policy, exists := snap.ACL().Policy(h.Policy)
 	if exists {
 		services = enrolment.ServicesIn(policy)
-	} else if len(services) == 0 {
-		if i := snap.Invitation(h.Invitation); i != nil {
-			return i.Services, true
-		}
-		return nil, h.Invitation == "" // the first server has no limit
 	}
 
 	if slices.Equal(services, []string{enrolment.AnyService}) {
