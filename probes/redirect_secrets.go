@@ -20,9 +20,9 @@ import (
 // publicHeaders follow every redirect. Servers choose their response by them, and they hold no secrets.
 var publicHeaders = []string{"User-Agent", "Accept"}
 
-// withheldNote explains why a check may fail after a redirect.
-const withheldNote = "\n(The redirect leads to another host, so the check's headers and body were not sent there. " +
-	"If that host needs them, probe it directly.)"
+// withheldNote explains why a check may fail after a redirect. It precedes the response, because lists of checks show
+// only the first line of an output.
+const withheldNote = " (that is another host, so the check's headers and body were not sent; probe it directly if it needs them)"
 
 // onlyMachineKey is the context key of the hop whose machine is the only one that a request may be sent to.
 type onlyMachineKey struct{}

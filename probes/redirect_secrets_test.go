@@ -35,8 +35,8 @@ func TestWhereARedirectTakesTheSecrets(t *testing.T) {
 		{name: "another name of the machine that has answered", to: "localhost", status: 200, want: everything},
 		{name: "another name of the same address", first: hop{addr: loopback}, to: "localhost", status: 200, want: everything},
 		{name: "another address of this machine", first: hop{addr: elsewhere, local: true}, to: "localhost", status: 200, want: everything},
-		{name: "another machine", first: hop{addr: elsewhere}, to: "localhost", status: 200, want: noSecrets},
-		{name: "another machine that wants the key", first: hop{addr: elsewhere}, to: "localhost", status: 401, want: noSecrets + withheldNote},
+		{name: "another machine", first: hop{addr: elsewhere}, to: "localhost", status: 200, want: ") Output: " + noSecrets},
+		{name: "another machine that wants the key", first: hop{addr: elsewhere}, to: "localhost", status: 401, want: withheldNote + " Output: " + noSecrets},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := serveHTTP(t, false, func(w http.ResponseWriter, r *http.Request) {
@@ -68,6 +68,9 @@ func TestWhereARedirectTakesTheSecrets(t *testing.T) {
 
 			if !strings.HasSuffix(res.Output, tt.want) {
 				t.Errorf("got %q, want it to end with %q", res.Output, tt.want)
+			}
+			if res.Status == catalog.Passing && strings.Contains(res.Output, withheldNote) {
+				t.Errorf("a passing check has the note: %q", res.Output)
 			}
 		})
 	}
