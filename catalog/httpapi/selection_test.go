@@ -42,6 +42,7 @@ func TestTheKeysOfRealClientsAreAccepted(t *testing.T) {
 		{"a node that was read", "PUT", "/v1/txn", `[{"Node": {"Verb": "delete", "Node": {"Node": "n1", "Datacenter": "dc1"}}}]`},
 		{"an instance that was read", "PUT", "/v1/txn", `[{"Service": {"Verb": "set", "Node": "n1", "Service": {"Service": "a", "ContentHash": "1"}}}]`},
 		{"a check that was read", "PUT", "/v1/txn", `[{"Check": {"Verb": "set", "Check": {"Node": "n1", "Name": "c", "ServiceTags": ["a"]}}}]`},
+		{"a query of an old Consul", "POST", "/v1/query", `{"Service": {"Service": "db"}, "RaftIndex": {"CreateIndex": 1}}`},
 		{"a query that was read", "POST", "/v1/query", `{"Service": {"Service": "db"}, "CreateIndex": 1, "ModifyIndex": 2}`},
 	} {
 		f := newFixture(t, nil)
