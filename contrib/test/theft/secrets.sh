@@ -10,7 +10,8 @@ presents() { python3 -B "$here/present.py" "${ip[$2]}" "$1/tls"; }
 # start_visitor NAME KEY DATACENTER: starts an agent that has a gossip key, but no certificate.
 start_visitor() {
   rm -rf "$tmp/visitor"
-  spawn visitor "$MUSTER" agent -node "$1" -encrypt "$2" -datacenter "$3" -bind "${ip[visitor]}" -client "${ip[visitor]}" -data-dir "$tmp/visitor"
+  spawn visitor "$MUSTER" agent -node "$1" -encrypt "$2" -datacenter "$3" -bind "${ip[visitor]}" -client "${ip[visitor]}" -data-dir "$tmp/visitor" \
+    -hcl 'leave_on_terminate = true'
   pid[visitor]=$!
   await 30 'the visitor runs' as '' visitor members
 }
