@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 )
 
 // A check's headers and body may hold an API key or a password. A target that redirects to a login page or a status page
@@ -114,13 +115,10 @@ func (h hop) has(addr netip.Addr) bool {
 }
 
 func isLocalAddress(addr netip.Addr) bool {
-	if addr.IsLoopback() || addr.IsUnspecified() {
+	if addr.IsUnspecified() {
 		return true
 	}
 
-	own, _ := net.InterfaceAddrs() // without the list, the secrets stay behind, and the check's output says so
-	return slices.ContainsFunc(own, func(a net.Addr) bool {
-		network, is := a.(*net.IPNet)
-		return is && network.IP.Equal(addr.AsSlice())
-	})
+	local, _ := sockets.IsHostAddr(addr) // without the host's addresses, the secrets stay behind, and the check's output says so
+	return local
 }

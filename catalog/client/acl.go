@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"muster/catalog/acl"
 )
@@ -56,7 +57,11 @@ func (r ACLRows[T]) Create(ctx context.Context, row T, q Query) (T, error) {
 
 // Update replaces the row with the ID.
 func (r ACLRows[T]) Update(ctx context.Context, id string, row T, q Query) (T, error) {
-	return sendJSON[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one + "/", name: id, query: q.values()}, row)
+	return r.put(ctx, id, row, q.values())
+}
+
+func (r ACLRows[T]) put(ctx context.Context, id string, row T, query url.Values) (T, error) {
+	return sendJSON[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one + "/", name: id, query: query}, row)
 }
 
 // Delete deletes the row with the ID.

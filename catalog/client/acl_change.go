@@ -50,7 +50,7 @@ func (r ACLRows[T]) changeOnce(ctx context.Context, id string, q Query, change f
 	if err := change(&row); err != nil {
 		return row, err
 	}
-	return sendJSON[T](ctx, r.client, apiCall{method: http.MethodPut, path: aclPath + r.one + "/", name: id, query: query}, row)
+	return r.put(ctx, id, row, query)
 }
 
 func ifHash(hash []byte) (name, value string) { return "if-hash", hex.EncodeToString(hash) }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"muster/catalog/pkg/sockets"
 )
 
 const (
@@ -325,14 +327,8 @@ func Reaches(to netip.AddrPort, listeners []netip.AddrPort) bool {
 
 // isLocal reports whether an address belongs to this host.
 func isLocal(addr netip.Addr) bool {
-	if addr.IsLoopback() {
-		return true
-	}
-	own, _ := net.InterfaceAddrs() // without them, the loop probe finds the mistake
-	return slices.ContainsFunc(own, func(a net.Addr) bool {
-		n, ok := a.(*net.IPNet)
-		return ok && n.IP.Equal(addr.AsSlice())
-	})
+	local, _ := sockets.IsHostAddr(addr) // without the host's addresses, the loop probe finds the mistake
+	return local
 }
 
 // FileError returns why the last reading of Config.File gave no recursor, or nil. The recursors of an earlier reading

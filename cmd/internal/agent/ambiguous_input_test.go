@@ -43,7 +43,8 @@ func TestAReloadRefusesOnlyNewAmbiguousInput(t *testing.T) {
 			if err == nil {
 				t.Fatal("a reload accepts new ambiguous input")
 			}
-			if text := err.Error(); !strings.Contains(text, "new.json:") || !strings.Contains(text, row.says) || strings.Contains(text, "moved.json") {
+			text := err.Error()
+			if !strings.Contains(text, "new.json:") || !strings.Contains(text, row.says) || strings.Contains(text, "moved.json") {
 				t.Errorf("the error is %q, want only new.json with %s", text, row.says)
 			}
 		})

@@ -78,8 +78,9 @@ func (b *builder) containers() {
 		}
 	}
 	for _, pattern := range c.MetaVariables {
-		if _, err := path.Match(pattern, ""); err != nil || !strings.HasPrefix(strings.ToUpper(pattern), "SERVICE_") {
-			b.problem("containers.meta_variables", "%q is neither a variable such as \"SERVICE_REGION\" nor a pattern such as \"SERVICE_PUBLIC_*\"", pattern)
+		if !validPattern(pattern) || !strings.HasPrefix(strings.ToUpper(pattern), "SERVICE_") {
+			b.problem("containers.meta_variables",
+				"%q is neither a variable such as \"SERVICE_REGION\" nor a pattern such as \"SERVICE_PUBLIC_*\"", pattern)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 )
 
@@ -145,17 +146,12 @@ func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
 
 // checkLocal returns an error for the address of another host, whose sockets this kernel never lists.
 func checkLocal(addr netip.Addr) error {
-	if addr.IsLoopback() {
-		return nil
-	}
-	own, err := net.InterfaceAddrs()
+	local, err := sockets.IsHostAddr(addr)
 	if err != nil {
 		return fmt.Errorf("the addresses of this host are not known: %w", err)
 	}
-	for _, a := range own {
-		if n, is := a.(*net.IPNet); is && n.IP.Equal(addr.AsSlice()) {
-			return nil
-		}
+	if !local {
+		return errors.New("the listener is on another host")
 	}
-	return errors.New("the listener is on another host")
+	return nil
 }
