@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -29,7 +30,7 @@ func applyUpdateCoordinates(t *tx, c *command.UpdateCoordinates) (command.Result
 	}
 	for _, u := range c.Updates {
 		if n := t.node(u.Node); n != nil {
-			t.putCoordinate(&catalog.NodeCoordinate{Node: n.Name, Coord: u.Coord, ModifyIndex: t.index})
+			t.putCoordinate(&catalog.NodeCoordinate{Node: strings.Clone(n.Name), Coord: u.Coord, ModifyIndex: t.index})
 		}
 	}
 	return command.Result{OK: true}, nil

@@ -72,6 +72,8 @@ func (s *Snapshot) FeedDigest(level int) uint64 {
 // hasher hashes rows for one goroutine. A nil hasher does nothing, because trial batches need no digest.
 type hasher struct {
 	w rowjson.Writer
+	// replaced adds up the sizes of the rows that were replaced or removed. An old snapshot keeps those in memory.
+	replaced int64
 }
 
 // count adds a row to the sums, or with sign -1 removes it.
@@ -84,6 +86,9 @@ func (r *rowType[T]) count(h *hasher, sums *rowSums, row *T, sign int) {
 		size := r.size(row, len(h.w.Data))
 		sums.stored.Services += sign * size.Services
 		sums.stored.Keys += sign * size.Keys
+		if sign < 0 {
+			h.replaced += int64(size.Services + size.Keys)
+		}
 	}
 }
 

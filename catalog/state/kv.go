@@ -179,7 +179,9 @@ func applyCreateSession(t *tx, c *command.CreateSession) (command.Result, error)
 			return command.Result{}, catalog.Errorf(catalog.Conflict, "Check '%s' is in critical state", id)
 		}
 	}
-	s.Node, s.CreateIndex, s.ModifyIndex = node.Name, t.index, t.index
+	s.Node = strings.Clone(node.Name)
+	s.CreateIndex = t.index
+	s.ModifyIndex = t.index
 	put(t, &t.sessions, &s)
 	t.touch(resSessions, resSession(s.ID), resSessionsOn(s.Node))
 	return command.Result{OK: true}, nil

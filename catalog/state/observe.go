@@ -85,8 +85,9 @@ func (t *tx) registerCheck(c *catalog.Check, own bool) {
 // observe stores an observation and aggregates the check's status.
 func (t *tx) observe(o *catalog.Observation) {
 	if n := t.node(o.Observer); n != nil {
-		o.Observer = n.Name // shares the string's memory
+		o.Observer = strings.Clone(n.Name)
 	}
+	o.Node = strings.Clone(o.Node) // it may point into the node's row
 	o.ModifyIndex = t.index
 	if old := t.observation(o.Node, o.CheckID, o.Observer); old == nil || old.Status != o.Status || old.Output != o.Output {
 		put(t, &t.observations, o)
@@ -111,7 +112,7 @@ func (t *tx) aggregate(o *catalog.Observation) {
 		return
 	}
 	t.putCheck(&k)
-	t.aggregated = append(t.aggregated, RowRef{Node: c.Node, CheckID: c.ID})
+	t.aggregated = append(t.aggregated, RowRef{Node: strings.Clone(c.Node), CheckID: strings.Clone(c.ID)})
 }
 
 // dropObserver deletes all observations by an agent that can no longer update them.

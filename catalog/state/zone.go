@@ -1,6 +1,7 @@
 package state
 
 import (
+	"sort"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
@@ -101,6 +102,10 @@ func (s *Snapshot) Zone() (*catalog.Zone, <-chan struct{}) {
 	return scalarsOf(s).zone, s.watch(watchZone())
 }
 
+// maxJournalBytes is how many bytes of rows may be replaced before the journal drops the versions that still have them.
+// Otherwise a program that rewrites one large instance would make the journal hold it thousands of times.
+const maxJournalBytes = 32 << 20
+
 // ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
 // so a version is cheap. All servers have the same versions, however they batch the log. It is safe for concurrent use.
 type ZoneJournal struct {
@@ -117,6 +122,8 @@ type ZoneVersion struct {
 	Delta ZoneDelta
 	// SettingsChanged means that any record may differ from the previous version.
 	SettingsChanged bool
+
+	replaced int64 // the hasher's count at this version
 }
 
 // ZoneJournal returns the state's journal. It stays empty until Keep is called.
@@ -127,7 +134,7 @@ func (j *ZoneJournal) Keep(limit int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.limit = limit
-	j.trim()
+	j.dropOldest(len(j.versions) - j.limit)
 }
 
 // Since returns the version with a serial and all later ones, newest last. ok is false if the journal cannot give them.
@@ -145,8 +152,8 @@ func (j *ZoneJournal) Since(serial uint32) (steps []ZoneVersion, ok bool) {
 	return nil, false
 }
 
-func (j *ZoneJournal) trim() {
-	if n := len(j.versions) - j.limit; n > 0 {
+func (j *ZoneJournal) dropOldest(n int) {
+	if n > 0 {
 		clear(j.versions[:n]) // the backing array would keep it alive
 		j.versions = j.versions[n:]
 	}
@@ -162,6 +169,7 @@ func (j *ZoneJournal) reset() {
 // zoneRecorder collects the versions of one ApplyAll call.
 type zoneRecorder struct {
 	journal  *ZoneJournal
+	hasher   *hasher
 	kept     bool
 	before   *Snapshot
 	zone     *catalog.Zone // the latest zone row
@@ -170,12 +178,17 @@ type zoneRecorder struct {
 }
 
 // newZoneRecorder returns a recorder for the versions after a snapshot.
+//
+// An empty journal starts again from that snapshot. So if only keys and outputs change for a long time, and push the newest
+// version out, a secondary that has its serial still gets an incremental transfer.
 func newZoneRecorder(j *ZoneJournal, before *Snapshot) zoneRecorder {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: scalarsOf(before).zone, level: scalarsOf(before).level}
-	if z.kept && len(j.versions) == 0 && scalarsOf(before).zone != nil {
-		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: scalarsOf(before).zone.Serial()})
+
+	h := &before.generation.state.hasher
+	z := zoneRecorder{journal: j, hasher: h, kept: j.limit > 0, before: before, zone: scalarsOf(before).zone, level: scalarsOf(before).level}
+	if z.kept && len(j.versions) == 0 && z.zone != nil {
+		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: z.zone.Serial(), replaced: h.replaced})
 	}
 	return z
 }
@@ -201,19 +214,24 @@ func (z *zoneRecorder) afterEntry(t *tx) {
 	}
 	rows := *t.tables
 	z.versions = append(z.versions, ZoneVersion{
-		Snapshot: &Snapshot{rows: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Delta: parts, SettingsChanged: reshaped,
+		Snapshot: &Snapshot{rows: &rows, Index: t.index, generation: z.before.generation},
+		Serial:   t.zone.Serial(), Delta: parts, SettingsChanged: reshaped, replaced: z.hasher.replaced,
 	})
 	*t.batches++
 	t.batch = *t.batches
 }
 
-// end appends the collected versions to the journal.
+// end appends the collected versions to the journal, and drops those that are beyond its limits.
 func (z *zoneRecorder) end() {
-	if len(z.versions) == 0 {
+	if !z.kept {
 		return
 	}
-	z.journal.mu.Lock()
-	defer z.journal.mu.Unlock()
-	z.journal.versions = append(z.journal.versions, z.versions...)
-	z.journal.trim()
+
+	j := z.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.versions = append(j.versions, z.versions...)
+
+	tooOld := sort.Search(len(j.versions), func(n int) bool { return z.hasher.replaced-j.versions[n].replaced <= maxJournalBytes })
+	j.dropOldest(max(tooOld, len(j.versions)-j.limit))
 }

@@ -2,6 +2,7 @@ package tags
 
 import (
 	"slices"
+	"strings"
 
 	"muster/catalog"
 )
@@ -62,9 +63,12 @@ func currentEpoch(members []*Claimant, holder *Claimant) (epoch catalog.Epoch) {
 	return epoch
 }
 
-// ownEpoch returns the epoch that has the instance as its holder.
+// ownEpoch returns the epoch that has the instance as its holder. An epoch outlives the rows that have these names, so
+// it gets copies.
 func (c *Claimant) ownEpoch() catalog.Epoch {
-	return catalog.Epoch{Node: c.Instance.Node, NodeID: c.NodeID, ID: c.Instance.ID, Index: c.heldIndex}
+	return catalog.Epoch{
+		Node: strings.Clone(c.Instance.Node), NodeID: strings.Clone(c.NodeID), ID: strings.Clone(c.Instance.ID), Index: c.heldIndex,
+	}
 }
 
 // WithMarksOf returns an instance with the epochs and marks that it had in another row, before its node was renamed.

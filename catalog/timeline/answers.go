@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -96,8 +97,10 @@ func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[stri
 	for key, c := range services {
 		c.count(d.hosts, known[key])
 		c.was, c.is = health.Survey(c.wasCounts, c.brake.Old.Holds(), was), health.Survey(c.isCounts, c.brake.New.Holds(), is)
-		if known[key] = c.isCounts; len(c.isCounts) == 0 {
+		if len(c.isCounts) == 0 {
 			delete(known, key)
+		} else {
+			known[strings.Clone(key)] = c.isCounts // the name points into a row
 		}
 	}
 	return services

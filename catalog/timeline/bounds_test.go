@@ -1,10 +1,14 @@
 package timeline
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"unsafe"
+	"weak"
 
+	"muster/catalog"
 	"muster/catalog/api"
 )
 
@@ -32,5 +36,35 @@ func TestAFullQueueLeavesAGap(t *testing.T) {
 				t.Errorf("the history lacks %q:\n%s", want, got)
 			}
 		}
+	})
+}
+
+func TestTheQueueCountsFormerTags(t *testing.T) {
+	const size = 1 << 20
+	tags := []string{strings.Repeat("x", size)}
+
+	var q queue
+	for range maxQueuedBytes/size + 1 {
+		q.add(api.HistoryEvent{Was: &api.HistoryState{Registration: &api.HistoryRegistration{Tags: tags}}})
+	}
+
+	if !q.dropped {
+		t.Errorf("the queue holds %d events of a MiB each", len(q.events))
+	}
+}
+
+func TestQueuedEventsKeepNoRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, t.TempDir())
+		s.commit(nil, register("n1", "first", "old-tag"), status("n1", "first", catalog.Critical, ""))
+		row := weak.Make(unsafe.StringData(s.state.Snapshot().Instance("n1", "first").ID))
+
+		s.commit(nil, register("n1", "first", "new-tag"))
+		runtime.GC()
+
+		if row.Value() != nil {
+			t.Error("the former row of the instance is still in memory")
+		}
+		runtime.KeepAlive(s)
 	})
 }

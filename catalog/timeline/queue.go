@@ -1,15 +1,19 @@
 package timeline
 
 import (
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"muster/catalog/api"
+	"muster/catalog/pkg/footprint"
 )
 
 const (
 	// maxQueued bounds the queue while the disk hangs.
 	maxQueued = 1 << 19
+	// maxQueuedBytes bounds the texts of its events. An event for a change of tags has all the former tags.
+	maxQueuedBytes = 64 << 20
 	// An author's first writes of keys in each queue get an event of their own, as long as all authors together stay
 	// below maxKeyEvents. Later writes share one event per action.
 	maxKeyEventsOfAuthor = 100
@@ -19,6 +23,7 @@ const (
 // queue holds the events of about one second. It folds writes of keys, so that thousands of writes a second cost little.
 type queue struct {
 	events  []api.HistoryEvent
+	bytes   int  // of the texts of its events
 	dropped bool // it was full
 	led     bool // this server was the leader when it applied them
 
@@ -38,13 +43,37 @@ type overflowKey struct {
 }
 
 func (q *queue) add(e api.HistoryEvent) bool {
-	if len(q.events) == maxQueued {
+	if len(q.events) == maxQueued || q.bytes >= maxQueuedBytes {
 		q.dropped = true
 		return false
 	}
+
 	e.Time = e.Time.Truncate(time.Millisecond)
+	q.detach(&e)
 	q.events = append(q.events, e)
 	return true
+}
+
+// detach gives an event its own copies of the texts that come from rows, and counts them. Even a short name would keep
+// the whole version of its row in memory until the event is written.
+func (q *queue) detach(e *api.HistoryEvent) {
+	e.Service = strings.Clone(e.Service)
+	e.Node = strings.Clone(e.Node)
+	e.Name = strings.Clone(e.Name)
+	q.bytes += len(e.Service) + len(e.Node) + len(e.Name) + len(e.Detail)
+	if e.Was == nil {
+		return
+	}
+
+	q.bytes += len(e.Was.Why)
+	if at := e.Was.Registration; at != nil {
+		own := api.HistoryRegistration{Address: strings.Clone(at.Address), Port: at.Port}
+		for _, tag := range at.Tags {
+			own.Tags = append(own.Tags, strings.Clone(tag))
+		}
+		*at = own
+		q.bytes += footprint.Of(at)
+	}
 }
 
 func (q *queue) remember(encoded string, by *api.HistoryAuthor) {

@@ -10,6 +10,8 @@ var words = [...]string{
 	"serfHealth", "Serf Health Status", "Agent alive and reachable", "maintenance",
 	"lan", "wan", "lan_ipv4", "wan_ipv4", "lan_ipv6", "wan_ipv6", "muster-observes", "muster-copy", "external-source",
 	"grpc", "script", "udp", "icmp", "docker", "alias", "primary", "production", "version",
+	// Readers keep these for long, and must not keep a row alive with them.
+	"none", "last_passing", "all", "announcing", "lost-lock", "unheard",
 }
 
 // phrases are the words that occur inside longer strings. A phrase comes before any phrase that is its prefix.

@@ -5,10 +5,12 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
@@ -63,7 +65,10 @@ func (b *Buffers) Pack(q *Query, m *dns.Msg, a *resolve.Answer, deps *resolve.De
 		resp.MaxSize = math.MaxUint16
 	}
 	if patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
-		resp.Patch.Service, resp.Patch.Sample = deps.Service, deps.Sample
+		resp.Patch.Service = deps.Service
+		for _, at := range deps.Sample { // the names point into rows, which a cached response must not keep alive
+			resp.Patch.Sample = append(resp.Patch.Sample, state.RowRef{Node: strings.Clone(at.Node), ServiceID: strings.Clone(at.ServiceID)})
+		}
 		resp.Patch.Weights = deps.Weights
 	} else {
 		resp.Patch = patchInfo{}
