@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"regexp"
+	"cmp"
 	"slices"
 )
 
@@ -32,41 +32,32 @@ const (
 	MaxEventName    = 128
 )
 
-// eventFilters holds an event's compiled filters. An unset filter is nil.
+// eventFilters holds an event's filters. An unset filter is nil.
 type eventFilters struct {
-	node, service, tag *regexp.Regexp
+	node, service, tag *Pattern
 	broken             bool // a filter does not compile, so no agent matches
 }
 
 // Compile prepares the filters for Matches. It never fails: a filter that only another release accepts must not make
 // the rows differ.
 func (e *Event) Compile() {
-	e.filters = &eventFilters{}
-	for _, f := range []struct {
-		text string
-		into **regexp.Regexp
-	}{{e.NodeFilter, &e.filters.node}, {e.ServiceFilter, &e.filters.service}, {e.TagFilter, &e.filters.tag}} {
-		if f.text == "" {
-			continue
-		}
-		re, err := CompilePattern("filter", f.text)
-		if err != nil {
-			e.filters.broken = true
-		}
-		*f.into = re
+	if cmp.Or(validPattern(e.NodeFilter), validPattern(e.ServiceFilter), validPattern(e.TagFilter)) != nil {
+		e.filters = &eventFilters{broken: true}
+		return
 	}
+	e.filters = &eventFilters{node: NewPattern(e.NodeFilter), service: NewPattern(e.ServiceFilter), tag: NewPattern(e.TagFilter)}
 }
 
 // Matches reports whether the event is for the agent of a node with the given instances.
 func (e *Event) Matches(node string, on []*Instance) bool {
 	f := e.filters
 	switch {
-	case f.broken, f.node != nil && !f.node.MatchString(node):
+	case f.broken, f.node != nil && !f.node.Regexp().MatchString(node):
 		return false
 	case f.service == nil:
 		return true
 	}
 	return slices.ContainsFunc(on, func(i *Instance) bool {
-		return f.service.MatchString(i.Name) && (f.tag == nil || slices.ContainsFunc(i.Tags, f.tag.MatchString))
+		return f.service.Regexp().MatchString(i.Name) && (f.tag == nil || slices.ContainsFunc(i.Tags, f.tag.Regexp().MatchString))
 	})
 }

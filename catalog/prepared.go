@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +30,7 @@ type PreparedQuery struct {
 	// what they read with what they sent. Only servers hold it.
 	RemoveEmptyTags bool `json:",omitempty"`
 
-	re *regexp.Regexp // the template's; nil if there is none or this release cannot compile it
+	pattern *Pattern // the template's; nil if there is none or this release cannot compile it
 }
 
 // QueryTemplate says how a queried name fills in the query.
@@ -215,10 +214,11 @@ func IsUUID(text string) bool {
 	return true
 }
 
-// Compile compiles the template's regular expression for [PreparedQuery.Render]. Call it before the query is shared.
+// Compile prepares the template's regular expression for [PreparedQuery.Render]. Call it before the query is shared.
+// A pattern that only another release accepts never matches.
 func (q *PreparedQuery) Compile() {
-	if q.Template != nil && q.Template.Regexp != "" {
-		q.re, _ = CompilePattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches
+	if q.Template != nil && validPattern(q.Template.Regexp) == nil {
+		q.pattern = NewPattern(q.Template.Regexp)
 	}
 }
 
@@ -228,8 +228,8 @@ func (q *PreparedQuery) Render(name string) *PreparedQuery {
 		return q
 	}
 	var groups []string
-	if q.re != nil {
-		groups = q.re.FindStringSubmatch(name)
+	if q.pattern != nil {
+		groups = q.pattern.Regexp().FindStringSubmatch(name)
 	}
 	prefix := min(len(q.Name), len(name))
 	value := func(variable string, n int) string {

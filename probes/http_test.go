@@ -166,7 +166,7 @@ func TestHTTPStatusDecidesOverABrokenBody(t *testing.T) {
 
 func TestHTTPBodyIsReadToItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, wanted := range []httpExpectation{{}, {body: compilePattern("x")}} {
+		for _, wanted := range []httpExpectation{{}, {body: catalog.NewPattern("x")}} {
 			body := strings.NewReader(strings.Repeat("x", 1<<20))
 			start, err := wanted.read(body, func() { t.Error("hung up") })
 			if err != nil || len(start) != catalog.MaxCheckOutput || body.Len() != 0 {

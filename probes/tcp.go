@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"time"
 
 	"muster/catalog"
@@ -12,7 +11,7 @@ import (
 
 // openTCP prepares a check that connects, with TLS if configured, sends def.Send, waits for def.Expect, and closes.
 func openTCP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
-	expect := compilePattern(def.Expect)
+	expect := catalog.NewPattern(def.Expect)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		what := "TCP connect " + def.TCP
 		if def.TCPUseTLS {
@@ -70,13 +69,13 @@ func (r *briefReply) Read(p []byte) (int, error) {
 
 // readUntil reads until the data matches pattern, up to MaxCheckOutput bytes. Without a match, the error gives the
 // reason.
-func readUntil(r io.Reader, pattern *regexp.Regexp) (got []byte, err error) {
+func readUntil(r io.Reader, pattern *catalog.Pattern) (got []byte, err error) {
 	buf := make([]byte, catalog.MaxCheckOutput)
 	for n := 0; ; {
 		more, err := r.Read(buf[n:])
 		n += more
 		switch {
-		case pattern.Match(buf[:n]):
+		case pattern.Regexp().Match(buf[:n]):
 			return buf[:n], nil
 		case err == io.EOF:
 			return buf[:n], fmt.Errorf("closed without an answer that matches %q", pattern)
@@ -94,12 +93,4 @@ func withOutput(text string, output []byte) string {
 		return text
 	}
 	return text + " Output: " + string(output)
-}
-
-// compilePattern compiles a regular expression of a validated definition. It returns nil for an empty one.
-func compilePattern(text string) *regexp.Regexp {
-	if text == "" {
-		return nil
-	}
-	return regexp.MustCompile(text)
 }

@@ -13,7 +13,7 @@ import (
 // openUDP prepares a check that sends one datagram. With def.Expect, only a matching reply passes. Without it, any
 // reply passes, and so does silence until the timeout, because no ICMP port unreachable arrived.
 func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
-	expect := compilePattern(def.Expect)
+	expect := catalog.NewPattern(def.Expect)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		what := "UDP " + def.UDP
 		conn, err := policy.connect(ctx, policy.dialer(), "udp", def.UDP)
@@ -34,7 +34,7 @@ func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 		buf := make([]byte, catalog.MaxCheckOutput)
 		n, err := conn.Read(buf)
 		switch {
-		case err == nil && expect != nil && !expect.Match(buf[:n]):
+		case err == nil && expect != nil && !expect.Regexp().Match(buf[:n]):
 			return Result{Status: catalog.Critical, Output: withOutput(fmt.Sprintf("%s: the answer does not match %q.", what, expect), buf[:n])}
 		case err == nil:
 			return Result{Status: catalog.Passing, Output: withOutput(what+": Success", buf[:n])}
