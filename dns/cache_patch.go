@@ -65,13 +65,13 @@ func (c *Cache) patch(old *answers.Response) *answers.Response {
 	if !ok {
 		return nil
 	}
-	var entries []catalog.Entry
+	var instances []*catalog.Instance
 	include := func(n state.RowRef) bool {
 		i := snap.Instance(n.Node, n.ServiceID)
 		if i == nil || !catalog.EqualFold(i.Name, old.Patch.Service) {
 			return false
 		}
-		entries = append(entries, snap.EntryOf(i))
+		instances = append(instances, i)
 		return true
 	}
 	changed := make(map[uint64]bool, len(names))
@@ -88,6 +88,6 @@ func (c *Cache) patch(old *answers.Response) *answers.Response {
 	if witness == 0 {
 		return nil
 	}
-	part := c.compileSubset(0, resolve.Subset{Service: old.Patch.Service, Entries: entries})
+	part := c.compileSubset(0, resolve.Subset{Service: old.Patch.Service, Entries: snap.EntriesOf(instances)})
 	return old.Merge(part, changed, witness)
 }

@@ -30,6 +30,8 @@ type ServiceCensus struct {
 //
 // Every scrape of a server calls it. So it reads each check and each instance once, and unpacks few of them.
 func (s *Snapshot) Census() Census {
+	s = s.withAllExclusions()
+
 	hosts, endless := tablesOf(s).troubledHosts()
 	out := Census{EndlessMaintenance: endless}
 	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
@@ -78,6 +80,8 @@ type RoleCensus struct {
 
 // RoleCensus returns all exclusive tags, sorted. It ignores ACLs.
 func (s *Snapshot) RoleCensus() []RoleCensus {
+	s = s.withAllExclusions()
+
 	t := tablesOf(s)
 	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
 
@@ -113,7 +117,7 @@ type troubledHost struct {
 }
 
 // troubledHosts returns the nodes that have such checks, by their folded names. It also lists the nodes whose maintenance
-// has no end. The checks have only the fields that [packed.UnpackHealth] sets.
+// has no end. The checks of instances have only the fields that [packed.UnpackHealth] sets.
 func (t *tables) troubledHosts() (hosts map[string]*troubledHost, endless []string) {
 	hosts = map[string]*troubledHost{}
 	var c catalog.Check
@@ -131,10 +135,10 @@ func (t *tables) troubledHosts() (hosts map[string]*troubledHost, endless []stri
 			host = &troubledHost{ofInstance: map[string][]*catalog.Check{}}
 			hosts[catalog.Fold(node)] = host
 		}
-		if c.ServiceID == "" {
-			host.ofNode = append(host.ofNode, new(c))
-		} else {
+		if c.ServiceID != "" {
 			host.ofInstance[c.ServiceID] = append(host.ofInstance[c.ServiceID], new(c))
+		} else if host.ofNode == nil {
+			host.ofNode = t.decidingChecks(node, "") // and not all, because each instance reads them
 		}
 		if c.ID == catalog.NodeMaintenance && c.IsEndlessMaintenance() {
 			endless = append(endless, node)

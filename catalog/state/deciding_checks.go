@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"muster/catalog"
@@ -75,7 +76,12 @@ func (t *tables) checksFor(i *catalog.Instance) []*catalog.Check {
 }
 
 // decidingChecks returns the first two checks with each effect, among those of an instance or, if owner is empty, of a node.
-func (t *tables) decidingChecks(node, owner string) (checks []*catalog.Check) {
+func (t *tables) decidingChecks(node, owner string) []*catalog.Check {
+	return t.decidingChecksBesides(node, owner, nil)
+}
+
+// decidingChecksBesides is like decidingChecks, but a check with an ignored ID takes no other's place in the result.
+func (t *tables) decidingChecksBesides(node, owner string, ignored []string) (checks []*catalog.Check) {
 	var previous checkEffect
 	inGroup := 0
 
@@ -93,8 +99,11 @@ func (t *tables) decidingChecks(node, owner string) (checks []*catalog.Check) {
 				break
 			}
 
-			inGroup++
-			checks = append(checks, packed.UnpackCheck(row))
+			c := packed.UnpackCheck(row)
+			checks = append(checks, c)
+			if !slices.Contains(ignored, c.ID) {
+				inGroup++
+			}
 		}
 	}
 	return checks

@@ -147,7 +147,7 @@ func (t *tx) recordTransition(i *catalog.Instance, change health.StatusChange) {
 		t.putFailure(i)
 		t.maybeEngageBrake(i, health.Failures.EngageBrake)
 	case health.StartSlowly:
-		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
+		put(t, &t.transitions, t.newTransition(i))
 		t.maybeReleaseBrake(i.Name)
 	case health.Forget:
 		if old != nil {
@@ -158,7 +158,14 @@ func (t *tx) recordTransition(i *catalog.Instance, change health.StatusChange) {
 }
 
 func (t *tx) putFailure(i *catalog.Instance) {
-	put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Failed: true})
+	failure := t.newTransition(i)
+	failure.Failed = true
+	put(t, &t.transitions, failure)
+}
+
+// newTransition copies the names, which would otherwise keep this version of the instance's row in memory.
+func (t *tx) newTransition(i *catalog.Instance) *catalog.HealthTransition {
+	return &catalog.HealthTransition{Node: strings.Clone(i.Node), ID: strings.Clone(i.ID), Service: strings.Clone(i.Name), Index: t.index}
 }
 
 // restoreFailure gives a guard the failure back that a hold has ended. The brake returns unless it would have been
@@ -185,7 +192,7 @@ func (t *tx) maybeEngageBrake(i *catalog.Instance, tooMany func(health.Failures)
 	}
 	f := t.failures(i.Name, i.Guard.BrakePercent)
 	if of, yes := tooMany(f); yes {
-		put(t, &t.brakes, &catalog.Brake{Service: i.Name, Index: t.index, Percent: f.Percent, Failed: f.Count, Of: of})
+		put(t, &t.brakes, &catalog.Brake{Service: strings.Clone(i.Name), Index: t.index, Percent: f.Percent, Failed: f.Count, Of: of})
 		t.touch(resBrakes)
 	}
 }
@@ -237,28 +244,33 @@ func (t *tx) failurePinned(failure *catalog.HealthTransition) bool {
 
 // Transition returns an instance's health transition, or nil.
 func (s *Snapshot) Transition(node, id string) *catalog.HealthTransition {
+	s = s.withExclusionsAt(node, id)
 	return ifVisible(s, tablesOf(s).transition(node, id))
 }
 
 // Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
 // changes.
 func (s *Snapshot) Transitions() ([]*catalog.HealthTransition, <-chan struct{}) {
+	s = s.withAllExclusions()
 	return visible(s, slices.Collect(tablesOf(s).transitions.rows(byID, nil))), s.watch(watchAnyGuard())
 }
 
 // FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (s *Snapshot) FailurePinned(failure *catalog.HealthTransition) bool {
+	s = s.withExclusionsOf(failure.Service)
 	reading := tx{tables: tablesOf(s)}
 	return reading.failurePinned(failure)
 }
 
 // Brakes returns all brakes, sorted by service.
 func (s *Snapshot) Brakes() ([]*catalog.Brake, QueryIndex) {
+	s = s.withAllExclusions()
 	return visible(s, slices.Collect(tablesOf(s).brakes.rows(byID, nil))), s.queryIndex(resBrakes)
 }
 
 // WatchBrake returns a service's brake, or nil. The channel closes when the brake or a transition of the service
 // changes.
 func (s *Snapshot) WatchBrake(service string) (*catalog.Brake, <-chan struct{}) {
+	s = s.withExclusionsOf(service)
 	return ifVisible(s, tablesOf(s).brake(service)), s.watch(watchGuards(service))
 }

@@ -197,7 +197,7 @@ func (t *tx) syncHoldChecks(entries []catalog.Entry) {
 
 func (t *tx) removeHoldCheck(c *catalog.Check) {
 	t.deregisterCheck(c)
-	t.sendToFollowers(allFollowers, &command.Deregister{Node: c.Node, CheckID: c.ID})
+	t.sendToFollowers(allFollowers, &command.Deregister{Node: strings.Clone(c.Node), CheckID: strings.Clone(c.ID)})
 }
 
 // noteIfKept makes followHolds ask [tables.stillKept] about an instance that a hold took from its guard.
@@ -306,6 +306,8 @@ func (s *Snapshot) Holds() ([]*catalog.Hold, QueryIndex) {
 // HoldEffects returns what a hold on a selection would do to each service, sorted by name. The counts include instances
 // on nodes that ACLs hide, because the decision to force a hold depends on them.
 func (s *Snapshot) HoldEffects(selection *catalog.Selection) (effects []catalog.HoldEffect) {
+	s = s.withAllExclusions()
+
 	services := byService(tablesOf(s).selected(selection))
 	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
 	for _, name := range slices.Sorted(maps.Keys(services)) {

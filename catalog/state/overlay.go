@@ -1,14 +1,13 @@
 package state
 
 import (
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 	"muster/catalog/pkg/notify"
 )
 
@@ -48,67 +47,116 @@ type Exclusion struct {
 type Overlay struct {
 	state   *State
 	changed notify.Notifier
-	mu      sync.Mutex // held while rows are derived or the layer changes, so that one goroutine does the work
+	setting sync.Mutex // held by Set
+	mu      sync.Mutex // held while the layer or the rows below it are replaced; taken after setting
 	layer   atomic.Pointer[layer]
 }
 
 // layer is one set of exclusions. It is immutable.
 type layer struct {
-	number     uint64      // see [watches.nextLayer]
-	exclusions []Exclusion // oldest first
+	number     uint64           // see [watches.nextLayer]
+	exclusions []Exclusion      // oldest first
+	byPlace    map[RowRef][]int // the positions of each instance's exclusions; see [placeOf]
+}
+
+func newLayer(number uint64, exclusions []Exclusion) *layer {
+	l := &layer{number: number, exclusions: exclusions, byPlace: make(map[RowRef][]int, len(exclusions))}
+	for position, x := range exclusions {
+		at := placeOf(x.Node, x.ID)
+		l.byPlace[at] = append(l.byPlace[at], position)
+	}
+	return l
+}
+
+// appendChanged appends the instances that have exclusions in l, and not the same ones in another layer.
+func (l *layer) appendChanged(places []RowRef, other *layer) []RowRef {
+	same := func(own, others int) bool { return l.exclusions[own] == other.exclusions[others] }
+	for at, positions := range l.byPlace {
+		if !slices.EqualFunc(positions, other.byPlace[at], same) {
+			places = append(places, at)
+		}
+	}
+	return places
+}
+
+// tagsLeftTo returns the tags of an instance that no exclusion takes away.
+func (l *layer) tagsLeftTo(i *catalog.Instance) []string {
+	var lost map[string]bool
+	for _, position := range l.byPlace[placeOf(i.Node, i.ID)] {
+		if x := &l.exclusions[position]; x.Kind == Untagged {
+			remember(&lost, x.Tag, true)
+		}
+	}
+	if lost == nil {
+		return i.Tags
+	}
+
+	var left []string
+	for _, tag := range i.Tags {
+		if !lost[tag] {
+			left = append(left, tag)
+		}
+	}
+	return left
 }
 
 // derived is a snapshot with a layer, and the one that it was made from. It is immutable.
 type derived struct {
 	from, snapshot *Snapshot
 	layer          *layer
-	failures       []Exclusion // those that a brake still counts
-	touched        []watchKey  // of the rows in which the two snapshots differ
 }
 
 // NewOverlay returns an overlay without exclusions.
 func NewOverlay(s *State) *Overlay {
 	o := &Overlay{state: s}
-	o.layer.Store(&layer{number: s.watches.nextLayer()})
+	o.layer.Store(newLayer(s.watches.nextLayer(), nil))
 	return o
 }
 
 // Set replaces the exclusions, and keeps the slice. If they differ from the current ones, it fires the watches of the
-// rows that differ.
+// rows that may differ.
 func (o *Overlay) Set(exclusions []Exclusion) {
+	o.setting.Lock()
+	defer o.setting.Unlock()
+
+	before := o.layer.Load()
 	slices.SortStableFunc(exclusions, func(a, b Exclusion) int { return a.Since.Compare(b.Since) })
-	if slices.Equal(exclusions, o.Exclusions()) {
+	if slices.Equal(exclusions, before.exclusions) {
 		return
 	}
+
+	next := newLayer(o.state.watches.nextLayer(), exclusions)
+	places := next.appendChanged(before.appendChanged(nil, next), before)
 
 	// No reader may get the former layer over later rows than these. It could find an instance excluded that is missing
 	// here, and no watch would fire for that instance.
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	before := o.follow()
-	next := &layer{number: o.state.watches.nextLayer(), exclusions: exclusions}
-
-	var after *derived
-	var changed []watchKey
-	if next.extends(before.layer) {
-		after = before.extend(next)
-		changed = after.touched[len(before.touched):]
-	} else {
-		after = derive(before.from, next)
-		changed = slices.Concat(before.touched, after.touched)
-	}
+	changed := tablesOf(o.follow().from).watchesOfExclusions(places)
 
 	// A reader that sees the new layer must find the watches fired.
 	o.state.watches.notifyLayer(next.number, changed)
-	o.state.overlaid.Store(after)
 	o.layer.Store(next)
 	o.changed.Notify()
 }
 
-// extends reports whether l begins with the exclusions of another layer.
-func (l *layer) extends(other *layer) bool {
-	n := len(other.exclusions)
-	return len(l.exclusions) >= n && slices.Equal(l.exclusions[:n], other.exclusions)
+// watchesOfExclusions returns the keys of the health, the checks and the guards that the exclusions of some instances
+// can change. The list of services is not among them, or each change would void all cached answers for unknown names.
+func (t *tables) watchesOfExclusions(places []RowRef) []watchKey {
+	keys := []watchKey{watchAnyRow(), watchAnyGuard(), watchResource(resChecks), watchResource(resBrakes)}
+	for _, at := range places {
+		row := t.instanceRow(at.Node, at.ServiceID)
+		if row == nil {
+			continue
+		}
+
+		service := row.Key(packed.InstanceName)
+		keys = append(keys,
+			watchChecksOf(at.Node, at.ServiceID), watchResource(resNode(at.Node)),
+			watchResource(resService(service)), watchGuards(service),
+		)
+	}
+	return keys
 }
 
 // Changed returns a channel that is closed when the exclusions may have changed. Call it before you read them.
@@ -121,7 +169,7 @@ func (o *Overlay) Committed() *Snapshot { return o.state.Snapshot() }
 func (o *Overlay) Exclusions() []Exclusion { return o.layer.Load().exclusions }
 
 // Snapshot returns the state's snapshot with the exclusions applied. Its indexes are those of the state. It allocates
-// only after a change.
+// only after a change, and leaves the work of applying them to the queries that need it.
 func (o *Overlay) Snapshot() *Snapshot {
 	if d := o.current(); d != nil {
 		return d.snapshot
@@ -145,103 +193,9 @@ func (o *Overlay) current() *derived {
 func (o *Overlay) follow() *derived {
 	d := o.current()
 	if d == nil {
-		d = derive(o.state.Snapshot(), o.layer.Load())
+		d = &derived{from: o.state.Snapshot(), layer: o.layer.Load()}
+		d.snapshot = withLayer(d.from, d.layer)
 		o.state.overlaid.Store(d)
 	}
 	return d
-}
-
-// derive lays a layer over a snapshot.
-func derive(from *Snapshot, l *layer) *derived {
-	bare := derived{from: from, snapshot: from, layer: &layer{}}
-	return bare.extend(l)
-}
-
-// extend returns the rows with a layer that extends d's. It writes the added exclusions to a private copy of the
-// tables, with the code that applies commands. So guards react as they do to a committed failure.
-func (d *derived) extend(l *layer) *derived {
-	snapshot := *d.snapshot
-	snapshot.generation.layer = l.number
-	next := &derived{from: d.from, snapshot: &snapshot, layer: l, failures: d.failures, touched: d.touched}
-
-	applied := len(d.layer.exclusions)
-	if applied == len(l.exclusions) {
-		return next
-	}
-
-	rows := *tablesOf(d.snapshot)
-	rows.batch = math.MaxUint64 - uint64(applied) // no row has this batch, so the shared ones do not change
-	rows.zone = nil                               // writes then record no zone changes
-	t := &tx{tables: &rows, index: d.from.Index, follower: true, touched: slices.Clip(d.touched)}
-
-	failures := slices.Clone(d.failures)
-	for _, x := range l.exclusions[applied:] {
-		failures = slices.DeleteFunc(failures, func(old Exclusion) bool { return t.expireFailure(old, x.Since) })
-		if i := t.instance(x.Node, x.ID); i != nil {
-			t.exclude(i, x)
-			if i.Guard != nil {
-				failures = append(failures, x)
-			}
-		}
-	}
-
-	rows.batch = scalarsOf(d.from).batch
-	rows.zone = scalarsOf(d.from).zone
-	snapshot.rows = &rows
-	next.failures = failures
-	next.touched = t.touched
-	return next
-}
-
-// expireFailure does for an exclusion what the leader's timer does for a committed failure. It reports whether the
-// failure no longer counts.
-func (t *tx) expireFailure(x Exclusion, now time.Time) bool {
-	old := t.transition(x.Node, x.ID)
-	if old == nil || !old.Failed {
-		return true
-	}
-	if now.Sub(x.Since) < t.instance(x.Node, x.ID).Guard.Window() || t.failurePinned(old) {
-		return false
-	}
-	t.removeTransition(old)
-	return true
-}
-
-// exclude gives an instance a check that carries the evidence.
-func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
-	c := catalog.Check{
-		Node: i.Node, ID: "_uncommitted:" + i.ID, ServiceID: i.ID, Name: "Not yet in the catalog",
-		Status: catalog.Passing, Condition: health.Uncommitted, Output: x.Evidence,
-	}
-	switch x.Kind {
-	case HostDown:
-		c.ID, c.Condition = "_host_down:"+i.ID, health.HostDown
-	case Removed:
-		c.Condition = health.Removed
-		fallthrough
-	case Maintenance:
-		c.ID, c.Notes = catalog.ServiceMaintenancePrefix+i.ID, x.Evidence
-	case Untagged:
-		i.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return tag == x.Tag })
-		t.putInstance(i)
-		c.ID = catalog.LostTagCheckID(i.ID, x.Tag)
-	}
-	if !t.failsFirstCheck(i, x) {
-		passing := c
-		t.putCheck(&passing) // guards do not count a check that starts as critical
-	}
-	if x.Kind != Untagged {
-		c.Status = catalog.Critical
-		t.putCheck(&c)
-	}
-}
-
-// failsFirstCheck reports whether an exclusion is about a check that was added to an instance which has passed none.
-// An announcement does not name the check, but it can only be a new one if the catalog has no other.
-func (t *tx) failsFirstCheck(i *catalog.Instance, x Exclusion) bool {
-	if x.Kind != Failed && x.Kind != NodeFailed {
-		return false
-	}
-	entry := (&Snapshot{rows: t.tables}).EntryOf(i)
-	return !health.HasPassed(entry.Checks, x.Kind == NodeFailed)
 }

@@ -170,6 +170,7 @@ func (t *tables) groupsOf(service string) []health.Group {
 // Contests returns the roles that have a rival, or a holder whose claim is broken. The channel closes when the claims to
 // such a role change, or the health of its claimants. It ignores ACLs.
 func (s *Snapshot) Contests() ([]tags.Contest, <-chan struct{}) {
+	s = s.withAllExclusions()
 	return tablesOf(s).contests(), s.watch(watchContests())
 }
 

@@ -36,14 +36,6 @@ func nodeIn(s *state.Snapshot, at ref) subject {
 	return subject{node: s.Node(at.node), checks: s.ChecksOfInstance(at.node, "")}
 }
 
-func subjectOf(s *state.Snapshot, e catalog.Entry) subject {
-	sub := subject{node: e.Node, instance: e.Instance, checks: e.Checks}
-	if e.Instance.Guard != nil {
-		sub.transition = s.Transition(e.Node.Name, e.Instance.ID)
-	}
-	return sub
-}
-
 func (s subject) hasCheck(id string) bool {
 	return s.nodeChecks[id] || slices.ContainsFunc(s.checks, func(c *catalog.Check) bool { return c.ID == id })
 }

@@ -71,9 +71,10 @@ func (t *Timeline) At(m Moment, reader *Reader) (*api.PastService, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range now.Entries(service) {
-		present := subjectOf(now, e).state()
-		r.instance(e.Node.Name, e.Instance.ID).undoTo(&present)
+	rows := newHosts(now)
+	for _, i := range now.InstancesOf(service) {
+		present := rows.subjectOf(i).state()
+		r.instance(i.Node, i.ID).undoTo(&present)
 	}
 	past := &api.PastService{Server: t.cfg.Server, Service: service, At: when.UTC(), Instances: []api.PastInstance{}, Doubts: []string{}}
 	brake, _ := now.WatchBrake(service)

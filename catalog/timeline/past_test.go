@@ -49,8 +49,9 @@ func drawCommand(t *rapid.T) command.Command {
 
 // instancesIn returns the instances of web as text, sorted.
 func instancesIn(snap *state.Snapshot) (all []string) {
-	for _, e := range snap.Entries("web") {
-		is := subjectOf(snap, e).state()
+	entries, _ := snap.WithAllChecks(snap.Entries("web"), catalog.NewRepeats(catalog.MaxRepeatedBytes))
+	for _, e := range entries {
+		is := subject{node: e.Node, instance: e.Instance, checks: e.Checks}.state()
 		all = append(all, fmt.Sprint(catalog.Fold(e.Node.Name), " ", e.Instance.ID, " ", is.Status, is.Why, *is.Registration))
 	}
 	return all

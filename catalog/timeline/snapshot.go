@@ -82,9 +82,11 @@ func (d *deriver) netChanges(was *state.Snapshot, room int) {
 	if was.OnlyPassing() != d.now.OnlyPassing() {
 		d.onlyPassing()
 	}
+
+	before, after := newHosts(was), newHosts(d.now)
 	complete := true
 	for _, name := range inEither(was, d.now, serviceNames) {
-		c := compareService(was, d.now, name)
+		c := compareService(before, after, name)
 		if used, fit := d.instancesWithin(c, room); fit {
 			room -= used
 		} else {
@@ -112,20 +114,22 @@ func (d *deriver) instancesWithin(c *serviceChange, room int) (used int, fit boo
 }
 
 // compareService returns how a service differs between two states. It has a step for each instance of either.
-func compareService(was, now *state.Snapshot, name string) *serviceChange {
+func compareService(wasHosts, nowHosts *hosts, name string) *serviceChange {
+	was, now := wasHosts.rows, nowHosts.rows
 	c := &serviceChange{name: name}
 	positions := map[ref]int{}
-	for n, e := range was.Entries(name) {
-		positions[refTo(e.Node.Name, e.Instance.ID)] = n
-		c.steps = append(c.steps, step{was: subjectOf(was, e)})
+	for n, i := range was.InstancesOf(name) {
+		positions[refTo(i.Node, i.ID)] = n
+		c.steps = append(c.steps, step{was: wasHosts.subjectOf(i)})
 	}
-	for _, e := range now.Entries(name) {
-		if n, existed := positions[refTo(e.Node.Name, e.Instance.ID)]; existed {
-			c.steps[n].now = subjectOf(now, e)
+	for _, i := range now.InstancesOf(name) {
+		if n, existed := positions[refTo(i.Node, i.ID)]; existed {
+			c.steps[n].now = nowHosts.subjectOf(i)
 		} else {
-			c.steps = append(c.steps, step{now: subjectOf(now, e)})
+			c.steps = append(c.steps, step{now: nowHosts.subjectOf(i)})
 		}
 	}
+
 	before, after := newTally(nil), newTally(nil)
 	for _, s := range c.steps {
 		before.add(s.was, 1)

@@ -103,8 +103,8 @@ func newDeadHost(snap *state.Snapshot, m gossip.Member) *deadHost {
 		return nil
 	}
 	h := &deadHost{rows: snap.NodeIndex(m.Name).Changed}
-	for _, i := range snap.InstancesOn(m.Name) {
-		if e := snap.EntryOf(i); e.Status().Healthy() {
+	for _, e := range snap.EntriesOf(snap.InstancesOn(m.Name)) {
+		if i := e.Instance; e.Status().Healthy() {
 			h.exclusions = append(h.exclusions, state.Exclusion{
 				Node: i.Node, ID: i.ID, Kind: state.HostDown,
 				Evidence: "Gossip lists its node as " + string(m.Status) + ", and the catalog here is not current.",

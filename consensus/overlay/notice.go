@@ -149,14 +149,14 @@ func (n notice) laterCommits(snap *state.Snapshot, node string) commits {
 // exclusions returns what a node's facts change for some of its instances in a copy of the catalog. It calls has for
 // each fact that would change something. source says in the evidence where the facts come from.
 func exclusions(snap *state.Snapshot, instances []*catalog.Instance, source string, has func(fact) bool) (list []state.Exclusion) {
-	for _, i := range instances {
+	for _, e := range snap.EntriesOf(instances) {
+		i := e.Instance
 		if i.ID == catalog.ServersService { // the leader writes it
 			continue
 		}
 		add := func(kind state.ExclusionKind, tag, what string) {
 			list = append(list, state.Exclusion{Node: i.Node, ID: i.ID, Kind: kind, Tag: tag, Evidence: source + " " + what + "."})
 		}
-		e := snap.EntryOf(i)
 		switch status := e.Status(); {
 		case status == catalog.Maintenance:
 			continue

@@ -285,12 +285,12 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 	}
 
 	tally.OnlyPassing = l.cfg.OnlyPassing
-	for _, i := range l.snap.InstancesAt(a) {
-		checks := append(slices.Clone(l.snap.ChecksOfInstance(i.Node, "")), l.snap.ChecksOfInstance(i.Node, i.ID)...)
-		is := health.Of(i, checks, nil)
+	for _, e := range l.forExplanation(l.snap.EntriesAt(a)) {
+		i := e.Instance
+		is := health.Of(i, e.Checks, nil)
 		verdict := health.Alone(is, health.Settings{OnlyPassing: l.cfg.OnlyPassing})
 		tally.add(is)
-		if seen := l.considerInstance(i, checks, is, verdict); verdict.In() && catalog.ValidServiceName(i.Name) == nil {
+		if seen := l.step.considerEntry(&e, is, verdict, l.name); verdict.In() && catalog.ValidServiceName(i.Name) == nil {
 			add(i.Name, "service", l.serviceTTL(i.Name, []candidate{{Entry: &catalog.Entry{Instance: i}}}), seen)
 		}
 	}

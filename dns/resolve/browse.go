@@ -217,11 +217,8 @@ func (r reader) EntriesNamed(service, label string) []catalog.Entry {
 		return nil
 	}
 	r.watch(r.snap.ServiceIndex(service).Changed)
-	var out []catalog.Entry
-	for _, i := range r.snap.InstancesOf(service) {
-		if catalog.EqualFold(instanceLabel(i), label) {
-			out = append(out, r.snap.EntryOf(i))
-		}
-	}
-	return r.translated(r.entries(service, out))
+	named := slices.DeleteFunc(r.snap.InstancesOf(service), func(i *catalog.Instance) bool {
+		return !catalog.EqualFold(instanceLabel(i), label)
+	})
+	return r.translated(r.entries(service, r.snap.EntriesOf(named)))
 }

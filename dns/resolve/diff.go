@@ -160,8 +160,8 @@ func (p *zoneWriter) writeTargetIfUsed(name string) {
 	for _, n := range s.NodesAt(a) { // used if the node's name is invalid in DNS, or its instances add an address of the other family
 		at = append(at, s.InstancesOn(n.Name)...)
 	}
-	for _, i := range at {
-		e := s.EntryOf(i)
+	for _, e := range s.EntriesOf(at) {
+		i := e.Instance
 		c := candidate{Entry: &e, at: instanceAddresses(&e, p.name)}
 		if !catalog.EqualFold(p.target(c.Node, c.at), name) {
 			continue

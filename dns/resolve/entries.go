@@ -90,16 +90,27 @@ func (k *keptEntries) updated(s *state.Snapshot, service string) []catalog.Entry
 	}
 
 	entries := slices.Clone(k.entries)
+	var changed []*catalog.Instance
 	for _, name := range names {
-		at, found := slices.BinarySearchFunc(entries, name, func(e catalog.Entry, name state.RowRef) int {
-			return cmp.Or(catalog.CompareFold(e.Instance.Node, name.Node), strings.Compare(e.Instance.ID, name.ServiceID))
-		})
-		if found {
+		if at, found := positionIn(entries, name.Node, name.ServiceID); found {
 			entries = slices.Delete(entries, at, at+1)
 		}
 		if i := s.Instance(name.Node, name.ServiceID); i != nil && catalog.EqualFold(i.Name, service) {
-			entries = slices.Insert(entries, at, s.EntryOf(i))
+			changed = append(changed, i)
+		}
+	}
+
+	for _, e := range s.EntriesOf(changed) {
+		if at, found := positionIn(entries, e.Instance.Node, e.Instance.ID); !found { // names may spell a node in two ways
+			entries = slices.Insert(entries, at, e)
 		}
 	}
 	return entries
+}
+
+// positionIn returns where an instance is in sorted entries, or where it belongs.
+func positionIn(entries []catalog.Entry, node, id string) (at int, found bool) {
+	return slices.BinarySearchFunc(entries, id, func(e catalog.Entry, id string) int {
+		return cmp.Or(catalog.CompareFold(e.Instance.Node, node), strings.Compare(e.Instance.ID, id))
+	})
 }

@@ -29,6 +29,8 @@ type Explanation struct {
 	Ready bool
 	// Message describes the packed reply. Only the handler sets it.
 	Message Message
+	// Err is a TooLarge error if the steps cannot list all checks of the nodes. The answer is right all the same.
+	Err error
 }
 
 // Message describes how an answer fits into a reply, for a client that announces the same UDP size as we do.
@@ -41,8 +43,9 @@ type Message struct {
 
 // Explain is Resolve with a trace of each step. It uses rng exactly as Resolve does.
 func (r *Resolver) Explain(q Question, v View, rng *rand.Rand) Explanation {
-	t := &trace{}
+	t := &trace{repeats: catalog.NewRepeats(maxExplainedRepeats)}
 	e := Explanation{Question: q, Answer: r.resolve(q, v, rng, t, nil), Steps: t.steps, Age: v.Age, Ready: v.Ready}
+	e.Err = t.err
 	if v.Ready {
 		e.Index = v.Snapshot.Index
 	}
@@ -110,7 +113,11 @@ func ZoneText(records []dns.RR) []string {
 
 // trace records the steps of a lookup that is being explained. In all other lookups the trace and step pointers are
 // nil, and their methods do nothing. So an explanation takes the same code path as the answer.
-type trace struct{ steps []*Step }
+type trace struct {
+	steps   []*Step
+	repeats *catalog.Repeats
+	err     error // see [Explanation.Err]
+}
 
 // begin adds the step for a name that is about to be looked up.
 func (t *trace) begin(z *zone, name string) *Step {
@@ -286,12 +293,22 @@ func (s *Step) considerEntry(e *catalog.Entry, is health.Instance, v health.Verd
 	return s.consider(c, instanceAddresses(e, name))
 }
 
-// considerInstance is considerEntry for an instance that was found by its address.
-func (l *lookup) considerInstance(i *catalog.Instance, checks []*catalog.Check, is health.Instance, v health.Verdict) *Considered {
-	if l.step == nil {
-		return nil
+// maxExplainedRepeats is how many bytes an explanation may repeat of nodes. It is less than other answers may, because
+// each instance gets its own description of its node's checks.
+const maxExplainedRepeats = 64 << 20
+
+// forExplanation adds the checks that decide nothing to the entries, if the lookup is being explained.
+func (l *lookup) forExplanation(entries []catalog.Entry) []catalog.Entry {
+	if l.step == nil || l.trace.err != nil {
+		return entries
 	}
-	return l.step.considerEntry(&catalog.Entry{Node: l.snap.Node(i.Node), Instance: i, Checks: checks}, is, v, l.name)
+
+	all, err := l.snap.snap.WithAllChecks(entries, l.trace.repeats)
+	if err != nil {
+		l.trace.err = err
+		return entries
+	}
+	return all
 }
 
 // considerNode records a node, which is answered whatever its health.

@@ -44,7 +44,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	q = rendered
 	l = l.runAs(q)
 	l.step.query(q)
-	source := &querySource{lookup: l}
+	source := &querySource{lookup: l, ignored: q.Service.IgnoreCheckIDs}
 	defer func() { a.Stale = a.Stale || source.stale }() // also for negative answers
 	criteria := health.CriteriaOf(&q.Service)
 	got := q.Run(l.dc, source, criteria.Healthy)
@@ -154,9 +154,10 @@ func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w insta
 // querySource gives a prepared query access to the datacenters that a lookup knows.
 type querySource struct {
 	*lookup
-	read  []queryTarget // in the order of the failover
-	stale bool
-	why   Kind // why the last unavailable datacenter could not be read
+	ignored []string      // the IDs of the checks that the query ignores
+	read    []queryTarget // in the order of the failover
+	stale   bool
+	why     Kind // why the last unavailable datacenter could not be read
 }
 
 // queryTarget is a service that a prepared query has read.
@@ -204,7 +205,7 @@ func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 }
 
 func (p *querySource) readAt(there *lookup, dc, service string) []catalog.Entry {
-	entries := there.snap.Entries(service)
+	entries := there.snap.snap.WithChecksBesides(there.snap.Entries(service), p.ignored)
 	p.read = append(p.read, queryTarget{lookup: there, dc: dc, service: service, entries: entries})
 	return entries
 }

@@ -89,6 +89,16 @@ func (r reader) InstancesAt(a netip.Addr) []*catalog.Instance {
 	return r.instances(i)
 }
 
+// EntriesAt returns the instances with an address. It watches their checks, but not the rows of their nodes.
+func (r reader) EntriesAt(a netip.Addr) []catalog.Entry {
+	instances := r.InstancesAt(a)
+	for _, i := range instances {
+		r.watch(r.snap.ChecksChanged(i.Node, ""))
+		r.watch(r.snap.ChecksChanged(i.Node, i.ID))
+	}
+	return r.snap.EntriesOf(instances)
+}
+
 func (r reader) FindPreparedQuery(name string) *catalog.PreparedQuery {
 	q, changed := r.snap.FindPreparedQuery(name)
 	r.watch(changed)

@@ -57,7 +57,7 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 		}
 		answer[n] = &records[n]
 		if !bare && g.add(targets[i], *set[i]) && l.addsNodeMeta(targets[i], set[i]) {
-			g.records = append(g.records, metaTXT(targets[i], set[i].Node.Meta, ttl, everyKey)...)
+			g.addRepeated(metaTXT(targets[i], set[i].Node.Meta, ttl, everyKey)...)
 		}
 	}
 	a := l.found(answer, NoSuchType)
@@ -98,12 +98,26 @@ type glue struct {
 	ttl     uint32
 	seen    map[string]bool
 	records []dns.RR
+	spent   int // see maxGlueBytes
 }
 
-// add adds the addresses of an instance's target. It reports false if the target was added before.
+// maxGlueBytes limits the additional records that many targets can repeat. Each target may bring the metadata of the same
+// node, or be a name for the same large service. A reply holds only a small part of this, and the records are optional,
+// so the remaining targets get none.
+const maxGlueBytes = 4 << 20
+
+// addRepeated adds records that count towards maxGlueBytes.
+func (g *glue) addRepeated(records ...dns.RR) {
+	for _, rr := range records {
+		g.spent += dns.Len(rr)
+	}
+	g.records = append(g.records, records...)
+}
+
+// add adds the addresses of an instance's target. It reports false if the target was added before, or has no room.
 func (g *glue) add(target string, c candidate) bool {
 	key := catalog.Fold(target)
-	if g.seen[key] {
+	if g.seen[key] || g.spent > maxGlueBytes {
 		return false
 	}
 	g.seen[key] = true
@@ -125,10 +139,13 @@ func (g *glue) addHost(host string) {
 		if !ok || sub == nil { // sub is nil for the name that is being answered
 			return
 		}
-		for _, rr := range sub(t).Answer {
+
+		found := sub(t)
+		g.spent += found.Instances * smallestRecord // they were all read, even if few are answered
+		for _, rr := range found.Answer {
 			if text := rr.String(); !have[text] {
 				have[text] = true
-				g.records = append(g.records, rr)
+				g.addRepeated(rr)
 			}
 		}
 	}

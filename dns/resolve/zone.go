@@ -173,7 +173,7 @@ func (l *lookup) apex(qtype uint16) (a Answer) {
 
 // servers returns the name servers: those of the best [health.ServerRank] among the servers with an address.
 func (l *lookup) servers(tally *Tally) []candidate {
-	entries := l.snap.Servers()
+	entries := l.forExplanation(l.snap.Servers())
 	best := health.ServerDown
 	for i := range entries {
 		if e := &entries[i]; len(instanceAddresses(e, l.name).all()) > 0 {

@@ -152,25 +152,58 @@ func contentHash(value any) (string, error) {
 	return hex.EncodeToString(sum[:8]), nil
 }
 
-// checksFor returns the checks that an instance's health depends on: the node's first, then its own.
-func checksFor(i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
-	var out []*catalog.Check
-	for _, owner := range []string{"", i.ID} {
-		for _, c := range checks {
-			if c.ServiceID == owner {
-				out = append(out, c)
-			}
-		}
-	}
-	return out
+// ownHealth is the health of some instances of this agent. Each instance repeats the checks of the node, so those are
+// read and converted only once.
+type ownHealth struct {
+	r       *endpoint.Request
+	byOwner map[string][]*catalog.Check
+
+	nodeStatus catalog.Status
+	nodeChecks []*api.HealthCheck // those that the caller may read
 }
 
-// convertHealth aggregates all checks, but lists only those that the caller may read.
-func (h *handlers) convertHealth(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) api.AgentHealth {
+func (h *handlers) ownHealth(r *endpoint.Request, instances ...*catalog.Instance) *ownHealth {
+	o := &ownHealth{r: r, byOwner: map[string][]*catalog.Check{"": nil}}
+	for _, i := range instances {
+		o.byOwner[i.ID] = nil
+	}
+	for _, c := range h.Registrations.Checks() {
+		if checks, wanted := o.byOwner[c.ServiceID]; wanted {
+			o.byOwner[c.ServiceID] = append(checks, c)
+		}
+	}
+
+	o.nodeStatus = catalog.Worst(o.byOwner[""])
+	o.nodeChecks = o.shown(o.byOwner[""])
+	return o
+}
+
+func (o *ownHealth) shown(checks []*catalog.Check) []*api.HealthCheck {
+	return convert.Each(readableChecks(o.r, checks), o.r.ShowCheck)
+}
+
+func (o *ownHealth) checksOf(i *catalog.Instance) []*catalog.Check {
+	return withHold(o.r, i, o.byOwner[i.ID])
+}
+
+// statusOf aggregates all checks of an instance and of the node, whether the caller may read them or not.
+func (o *ownHealth) statusOf(i *catalog.Instance) catalog.Status {
+	return worse(o.nodeStatus, catalog.Worst(o.checksOf(i)))
+}
+
+func worse(a, b catalog.Status) catalog.Status {
+	if b.Rank() > a.Rank() {
+		return b
+	}
+	return a
+}
+
+// convertHealth lists the checks that the caller may read: the node's first, then those of the instance.
+func (h *handlers) convertHealth(o *ownHealth, i *catalog.Instance) api.AgentHealth {
 	return api.AgentHealth{
-		AggregatedStatus: string(catalog.Worst(checks)),
+		AggregatedStatus: string(o.statusOf(i)),
 		Service:          h.convertService(i),
-		Checks:           convert.Each(readableChecks(r, checks), r.ShowCheck),
+		Checks:           convert.NonNil(slices.Concat(o.nodeChecks, o.shown(o.checksOf(i)))),
 	}
 }
 
@@ -189,9 +222,9 @@ func (h *handlers) agentHealthByID(r *endpoint.Request) (endpoint.Response, erro
 	if err := r.Enforce(checkInstanceRead(r, i)); err != nil {
 		return endpoint.Response{}, err
 	}
-	checks := withHold(r, i, checksFor(i, h.Registrations.Checks()))
-	status := catalog.Worst(checks)
-	return healthResponse(r, healthStatusCode(status), h.convertHealth(r, i, checks), string(status))
+
+	found := h.convertHealth(h.ownHealth(r, i), i)
+	return healthResponse(r, healthStatusCode(catalog.Status(found.AggregatedStatus)), found, found.AggregatedStatus)
 }
 
 // agentHealthByName reports the health of a service's instances on this agent. The status code reflects the worst one.
@@ -203,23 +236,38 @@ func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, er
 	if err := r.Authorize(acl.Service, acl.Read, name); err != nil {
 		return endpoint.Response{}, err
 	}
-	registered := h.Registrations.Checks()
-	found := []api.AgentHealth{}
-	var all []*catalog.Check
+
+	var instances []*catalog.Instance
 	for _, i := range h.Registrations.Instances() {
-		if !catalog.EqualFold(i.Name, name) {
-			continue
+		if catalog.EqualFold(i.Name, name) {
+			instances = append(instances, i)
 		}
-		checks := withHold(r, i, checksFor(i, registered))
-		found = append(found, h.convertHealth(r, i, checks))
-		all = append(all, checks...)
 	}
-	if len(found) == 0 {
+
+	found := []api.AgentHealth{}
+	if len(instances) == 0 {
 		return healthResponse(r, http.StatusNotFound, found, fmt.Sprintf("ServiceName %s Not Found", endpoint.OneLine(name)))
 	}
-	worst := catalog.Worst(all)
+
+	own := h.ownHealth(r, instances...)
+	worst := catalog.Passing
+	node := &catalog.Node{Name: h.Node}
+	repeats := catalog.NewRepeats(catalog.MaxRepeatedBytes)
+	for _, i := range instances {
+		worst = worse(worst, own.statusOf(i))
+		if wantsOnlyStatus(r) {
+			continue
+		}
+
+		if err := repeats.Add(node, own.byOwner[""]); err != nil {
+			return endpoint.Response{}, err
+		}
+		found = append(found, h.convertHealth(own, i))
+	}
 	return healthResponse(r, healthStatusCode(worst), found, string(worst))
 }
+
+func wantsOnlyStatus(r *endpoint.Request) bool { return r.Query.Get("format") == "text" }
 
 // withHold adds the check of an instance that is held, so that load balancers that probe this agent follow holds.
 func withHold(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
@@ -231,7 +279,7 @@ func withHold(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check)
 
 // healthResponse returns JSON, or with ?format=text only the status word.
 func healthResponse(r *endpoint.Request, code int, value any, text string) (endpoint.Response, error) {
-	if r.Query.Get("format") == "text" {
+	if wantsOnlyStatus(r) {
 		return endpoint.Response{Status: code, Raw: []byte(text), ContentType: endpoint.PlainText}, nil
 	}
 	return endpoint.Response{Status: code, JSON: value}, nil

@@ -1,6 +1,8 @@
 package discovery
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -41,22 +43,64 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 	r.Query.Del("index")
 	names, tags, meta := r.Query["service"], r.Query["tag"], nodeMeta(r)
 	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
-		groups := []targetGroup{}
+		var instances []*catalog.Instance
 		for i := range snap.Instances {
-			e := snap.EntryOf(i)
-			if !inServices(i, names) || !hasTags(i, tags) || !hasMeta(e.Node, meta) || passing && e.Status() != catalog.Passing {
-				continue
+			if inServices(i, names) {
+				instances = append(instances, i)
 			}
-			kept, err := rowFilter.Only([]*api.ServiceEntry{convert.Entry(e, r.ShowCheck)})
-			if err != nil {
+		}
+
+		entries := slices.DeleteFunc(snap.EntriesOf(instances), func(e catalog.Entry) bool { return !isSelected(e, tags, meta, passing) })
+		entries, err := filterEntries(r, snap, entries, rowFilter)
+		if err != nil {
+			return endpoint.Result{}, err
+		}
+
+		groups := make([]lazyTarget, len(entries))
+		repeats := catalog.NewRepeats(catalog.MaxRepeatedBytes)
+		for n, e := range entries {
+			if err := repeats.Add(e.Node, nil); err != nil {
 				return endpoint.Result{}, err
 			}
-			if len(kept) > 0 {
-				groups = append(groups, target(e))
-			}
+			groups[n] = lazyTarget(e)
 		}
 		return endpoint.Result{Value: groups, Index: state.QueryIndex{Index: snap.Index}}, nil
 	})
+}
+
+// filterEntries returns the entries that match a filter, which may be nil. Only a filter needs all checks of the nodes.
+func filterEntries(
+	r *endpoint.Request, snap *state.Snapshot, entries []catalog.Entry, rowFilter *filter.Filter[*api.ServiceEntry],
+) ([]catalog.Entry, error) {
+	if rowFilter == nil {
+		return entries, nil
+	}
+
+	entries, err := snap.WithAllChecks(entries, catalog.NewRepeats(catalog.MaxRepeatedBytes))
+	if err != nil {
+		return nil, err
+	}
+
+	var matching []catalog.Entry
+	show := endpoint.ShareNodeChecks(r.ShowCheck)
+	for _, e := range entries {
+		kept, err := rowFilter.Only([]*api.ServiceEntry{convert.Entry(e, show)})
+		if err != nil {
+			return nil, err
+		}
+		if len(kept) > 0 {
+			matching = append(matching, e)
+		}
+	}
+	return matching, nil
+}
+
+// lazyTarget gets its labels only while it is encoded, because they include a copy of its node's metadata.
+type lazyTarget catalog.Entry
+
+// MarshalJSONTo implements [json.MarshalerTo].
+func (t *lazyTarget) MarshalJSONTo(to *jsontext.Encoder) error {
+	return json.MarshalEncode(to, target(catalog.Entry(*t)))
 }
 
 // inServices reports whether an instance belongs to one of the services. An empty list matches all.

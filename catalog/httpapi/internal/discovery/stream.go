@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -159,11 +158,7 @@ func (e *eventWriter) sendChanges(v *streamView, now *state.Snapshot, entries []
 			e.sent = change.Index
 			continue
 		}
-		body, err := json.Marshal(change)
-		if err != nil {
-			return err
-		}
-		if err := e.send("change", change.Index, string(body)); err != nil {
+		if err := e.send("change", change.Index, change); err != nil {
 			return err
 		}
 	}
@@ -239,11 +234,7 @@ func (e *eventWriter) sendPosition(event string, snap *state.Snapshot) error {
 		Index   uint64
 		Lineage string `json:",omitempty"`
 	}{snap.Index, lineageText(snap)}
-	data, err := json.Marshal(at)
-	if err != nil {
-		return err
-	}
-	return e.send(event, at.Index, string(data))
+	return e.send(event, at.Index, at)
 }
 
 // lineageText returns the ID of the catalog's lineage, or "" if it has none yet.
@@ -263,9 +254,20 @@ func (e *eventWriter) heartbeat(head uint64) error {
 	return e.write(fmt.Sprintf("id: %d\n\n", head))
 }
 
-func (e *eventWriter) send(event string, index uint64, data string) error {
+// send encodes an event while it writes it. One change can cover megabytes of rows, and every client gets its own copy.
+func (e *eventWriter) send(event string, index uint64, data any) error {
 	e.sent = index
-	return e.write(fmt.Sprintf("id: %d\nevent: %s\ndata: %s\n\n", index, event, data))
+	if err := e.control.SetWriteDeadline(time.Now().Add(endpoint.WriteTimeout)); err != nil {
+		return err
+	}
+
+	if _, err := fmt.Fprintf(e.w, "id: %d\nevent: %s\ndata: ", index, event); err != nil {
+		return err
+	}
+	if err := endpoint.WriteJSON(e.w, data); err != nil {
+		return err
+	}
+	return e.write("\n\n")
 }
 
 func (e *eventWriter) write(text string) error {

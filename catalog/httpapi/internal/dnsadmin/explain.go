@@ -15,7 +15,7 @@ import (
 // safe for concurrent use.
 type Explainer interface {
 	// Explain takes a question of class IN in presentation format. The error is Invalid for a name or type that DNS
-	// cannot represent.
+	// cannot represent, and TooLarge if the instances repeat too many checks of their nodes.
 	Explain(name, qtype string, tcp bool) (api.Explanation, error)
 	// Exceptions covers all services of the datacenter, whatever the caller may read.
 	Exceptions() api.DNSExceptions

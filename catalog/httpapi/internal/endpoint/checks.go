@@ -19,6 +19,24 @@ func (r *Request) ShowCheck(c *catalog.Check) *api.HealthCheck {
 	return convert.Check(c)
 }
 
+// ShareNodeChecks returns a function like show that converts each check of a node only once, for a list in which all
+// the node's instances repeat it.
+func ShareNodeChecks(show func(*catalog.Check) *api.HealthCheck) func(*catalog.Check) *api.HealthCheck {
+	shown := map[*catalog.Check]*api.HealthCheck{}
+	return func(c *catalog.Check) *api.HealthCheck {
+		if c.ServiceID != "" {
+			return show(c)
+		}
+
+		converted := shown[c]
+		if converted == nil {
+			converted = show(c)
+			shown[c] = converted
+		}
+		return converted
+	}
+}
+
 func (r *Request) mayWriteOwnerOf(c *catalog.Check) bool {
 	rights := r.auth.caller.Authorizer
 	if rights == nil || r.ReportOnly() {

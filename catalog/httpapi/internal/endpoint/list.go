@@ -65,7 +65,7 @@ func (l *listReader) find(after uint64) (Result, error) {
 		return result, err
 	}
 	gate, size := &l.r.d.Admission.Answers, result.answer.size
-	if result.answer.rows.IsValid() {
+	if result.answer.isStreamed() {
 		gate, size = &l.r.d.Admission.Streams, 1
 	}
 	if l.r.enter(gate, size, 0) == nil {
@@ -130,7 +130,7 @@ func (l *listReader) compute(after uint64) (Result, error) {
 	}
 	var found *answer
 	if result.maxIndex() > after {
-		if found, err = r.newAnswer(result); err != nil {
+		if found, err = r.listAnswer(result); err != nil {
 			return Result{}, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +26,6 @@ const (
 	// InternalErrorText is all that a client learns about an internal error.
 	InternalErrorText = "internal error; see the agent's log"
 	jsonType          = "application/json"
-	indent            = "    " // of ?pretty
 	// minGzipBytes is the smallest body that is worth compressing.
 	minGzipBytes = 1 << 10
 )
@@ -44,7 +42,7 @@ type Response struct {
 	Blocked     bool         // the request blocked or streams, so its duration is no latency
 
 	forwarded bool    // another agent serves and authorizes the request
-	answer    *answer // the body of a list
+	answer    *answer // the body of a list, or JSON once it is encoded
 }
 
 // JSON returns a response with a JSON body.
@@ -88,11 +86,15 @@ func (r *Request) Finish(w http.ResponseWriter, text string, err error) {
 }
 
 func (r *Request) send(w http.ResponseWriter, res *Response, gzipOK bool) {
-	body, contentType, err := res.encode(r.Has("pretty"))
-	if err != nil {
-		r.d.SendError(w, err)
-		return
+	if res.JSON != nil {
+		var err error
+		res.answer, err = newAnswer(res.JSON, r.Has("pretty"), streamBytes)
+		if err != nil {
+			r.d.SendError(w, err)
+			return
+		}
 	}
+
 	r.d.setDefaultPolicyHeader(w.Header())
 	if r.Filtered && r.auth.secret != "" {
 		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
@@ -108,33 +110,26 @@ func (r *Request) send(w http.ResponseWriter, res *Response, gzipOK bool) {
 		res.answer.send(w, res, r.Has("pretty"), gzipOK)
 		return
 	}
-	res.write(w, body, contentType, gzipOK)
+	res.write(w, res.Raw, res.ContentType, gzipOK)
 }
 
-func (res *Response) encode(pretty bool) (body []byte, contentType string, err error) {
-	if res.JSON == nil {
-		return res.Raw, res.ContentType, nil
-	}
-	body, err = json.Marshal(res.JSON)
-	if err == nil && pretty {
-		var b bytes.Buffer
-		if err = json.Indent(&b, body, "", indent); err == nil {
-			b.WriteByte('\n')
-			body = b.Bytes()
-		}
-	}
-	return body, jsonType, err
-}
-
-func (res *Response) write(w http.ResponseWriter, body []byte, contentType string, gzipOK bool) {
-	h := w.Header()
+func (res *Response) setHeaders(h http.Header) {
 	maps.Copy(h, res.Header)
 	if res.Meta != nil {
 		res.Meta.SetHeaders(h)
 	}
+}
+
+func setContentType(h http.Header, contentType string) {
+	h.Set("Content-Type", contentType)
+	h.Add("Vary", "Accept-Encoding")
+}
+
+func (res *Response) write(w http.ResponseWriter, body []byte, contentType string, gzipOK bool) {
+	h := w.Header()
+	res.setHeaders(h)
 	if len(body) > 0 {
-		h.Set("Content-Type", contentType)
-		h.Add("Vary", "Accept-Encoding")
+		setContentType(h, contentType)
 	}
 	if gzipOK && len(body) >= minGzipBytes {
 		h.Set("Content-Encoding", "gzip")

@@ -44,7 +44,12 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	if err != nil {
 		return api.Explanation{}, err
 	}
+
 	e := x.DNS.Explain(q)
+	if e.Err != nil {
+		return api.Explanation{}, e.Err
+	}
+
 	ans := &e.Answer
 	out := api.Explanation{
 		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: ans.RcodeName(),
