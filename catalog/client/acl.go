@@ -13,6 +13,9 @@ import (
 const aclPath = "/v1/acl/"
 
 // ACLRows gives access to one kind of ACL objects, such as tokens.
+//
+// No method of Client returns one. Otherwise every package that can reach a Client would compile all its methods again
+// for each kind.
 type ACLRows[T any] struct {
 	client    *Client
 	one, many string // singular and plural, as used in paths
@@ -21,17 +24,17 @@ type ACLRows[T any] struct {
 }
 
 // Tokens gives access to tokens. Their ID is the accessor ID.
-func (c *Client) Tokens() ACLRows[acl.Token] {
+func Tokens(c *Client) ACLRows[acl.Token] {
 	return ACLRows[acl.Token]{c, "token", "tokens", func(t acl.Token) (string, string) { return ifHash(t.Hash) }}
 }
 
 // Policies gives access to policies.
-func (c *Client) Policies() ACLRows[acl.Policy] {
+func Policies(c *Client) ACLRows[acl.Policy] {
 	return ACLRows[acl.Policy]{c, "policy", "policies", func(p acl.Policy) (string, string) { return ifHash(p.Hash) }}
 }
 
 // Roles gives access to roles.
-func (c *Client) Roles() ACLRows[acl.Role] {
+func Roles(c *Client) ACLRows[acl.Role] {
 	return ACLRows[acl.Role]{c, "role", "roles", func(r acl.Role) (string, string) { return ifHash(r.Hash) }}
 }
 
@@ -80,7 +83,7 @@ func (c *Client) Bootstrap(ctx context.Context, secret string) (acl.Token, error
 
 // OwnToken returns the token that the client uses.
 func (c *Client) OwnToken(ctx context.Context, q Query) (acl.Token, error) {
-	return c.Tokens().Read(ctx, "self", q)
+	return get[acl.Token](ctx, c, aclPath+"token/", "self", q.values())
 }
 
 // ExpandedToken returns a token with its policies and roles. The accessor "self" means the client's own token.

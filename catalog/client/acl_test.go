@@ -39,16 +39,16 @@ func TestACL(t *testing.T) {
 	first, err := as("").Bootstrap(ctx, "5ec4e700-0000-4000-8000-000000000001")
 	must(err)
 	c := as(first.SecretID)
-	policy, err := c.Policies().Create(ctx, acl.Policy{Name: "team/read", Rules: `acl = "read"`}, q)
+	policy, err := Policies(c).Create(ctx, acl.Policy{Name: "team/read", Rules: `acl = "read"`}, q)
 	must(err)
-	named, err := c.Policies().Named(ctx, "team/read", q)
+	named, err := Policies(c).Named(ctx, "team/read", q)
 	must(err)
 	policy.Description = "changed"
-	policy, err = c.Policies().Update(ctx, named.ID, policy, q)
+	policy, err = Policies(c).Update(ctx, named.ID, policy, q)
 	must(err)
-	role, err := c.Roles().Create(ctx, acl.Role{Name: "r", Grants: acl.Grants{Policies: []acl.Link{{Name: "team/read"}}}}, q)
+	role, err := Roles(c).Create(ctx, acl.Role{Name: "r", Grants: acl.Grants{Policies: []acl.Link{{Name: "team/read"}}}}, q)
 	must(err)
-	token, err := c.Tokens().Create(ctx, acl.Token{Roles: []acl.Link{{ID: role.ID}}}, q)
+	token, err := Tokens(c).Create(ctx, acl.Token{Roles: []acl.Link{{ID: role.ID}}}, q)
 	must(err)
 	clone, err := c.CloneToken(ctx, token.AccessorID, "clone", q)
 	must(err)
@@ -59,8 +59,8 @@ func TestACL(t *testing.T) {
 	if policy.Description != "changed" || own.Description != "clone" || len(whole.ExpandedPolicies) != 1 || whole.ResolvedByAgent != "n1" {
 		t.Errorf("policy %+v\nown token %+v\nexpanded %+v", policy, own, whole)
 	}
-	must(c.Tokens().Delete(ctx, token.AccessorID, q))
-	list, err := c.Tokens().List(ctx, q)
+	must(Tokens(c).Delete(ctx, token.AccessorID, q))
+	list, err := Tokens(c).List(ctx, q)
 	must(err)
 	if len(list) != 3 {
 		t.Errorf("%d tokens", len(list))

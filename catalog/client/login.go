@@ -8,13 +8,13 @@ import (
 )
 
 // AuthMethods gives access to auth methods. Their ID is their name, and lists omit their Config.
-func (c *Client) AuthMethods() ACLRows[acl.AuthMethod] {
+func AuthMethods(c *Client) ACLRows[acl.AuthMethod] {
 	unchanged := func(m acl.AuthMethod) (string, string) { return ifIndex(m.ModifyIndex) }
 	return ACLRows[acl.AuthMethod]{c, "auth-method", "auth-methods", unchanged}
 }
 
 // BindingRules gives access to binding rules.
-func (c *Client) BindingRules() ACLRows[acl.BindingRule] {
+func BindingRules(c *Client) ACLRows[acl.BindingRule] {
 	unchanged := func(r acl.BindingRule) (string, string) { return ifIndex(r.ModifyIndex) }
 	return ACLRows[acl.BindingRule]{c, "binding-rule", "binding-rules", unchanged}
 }

@@ -56,9 +56,9 @@ func TestConcurrentUpdatesLoseNoChange(t *testing.T) {
 	}
 	defer agent.Close()
 
-	addAtOnce(t, agent.Policies(), policy.ID, func(p *acl.Policy) *string { return &p.Description })
-	addAtOnce(t, agent.Roles(), role.ID, func(r *acl.Role) *string { return &r.Description })
-	addAtOnce(t, agent.Tokens(), a.tokens["reader"].AccessorID, func(t *acl.Token) *string { return &t.Description })
+	addAtOnce(t, client.Policies(agent), policy.ID, func(p *acl.Policy) *string { return &p.Description })
+	addAtOnce(t, client.Roles(agent), role.ID, func(r *acl.Role) *string { return &r.Description })
+	addAtOnce(t, client.Tokens(agent), a.tokens["reader"].AccessorID, func(t *acl.Token) *string { return &t.Description })
 }
 
 func TestAnOutdatedUpdateOfALoginObjectIsRefused(t *testing.T) {

@@ -67,7 +67,7 @@ func TestConsulImportFindsEqualMethods(t *testing.T) {
 	for i, c := range cases {
 		name := fmt.Sprint("m", i)
 		own := &acl.JWTConfig{JWTValidationPubKeys: []string{key}, JWTSupportedAlgs: c.algorithms, BoundAudiences: c.audiences}
-		_, err := m.as(consulRoot).AuthMethods().Create(t.Context(), acl.AuthMethod{Name: name, Type: "jwt", Config: own}, client.Query{})
+		_, err := client.AuthMethods(m.as(consulRoot)).Create(t.Context(), acl.AuthMethod{Name: name, Type: "jwt", Config: own}, client.Query{})
 		m.must(err)
 		c.consul["JWTValidationPubKeys"] = strings.TrimSpace(key)
 		snap.AuthMethods = append(snap.AuthMethods, consuldata.AuthMethod{Name: name, Type: "jwt", TokenLocality: "local", Config: c.consul})

@@ -167,7 +167,7 @@ func TestConsulImportKeepsDNS(t *testing.T) {
 			t.Errorf("%s: %+v, want %s", policy, got, c.outcome)
 		}
 		resolves("192.0.2.1")
-		_, err := m.root.Tokens().Update(t.Context(), acl.AnonymousID, acl.Token{AccessorID: acl.AnonymousID, Grants: snap.Tokens[0].Grants}, client.Query{})
+		_, err := client.Tokens(m.root).Update(t.Context(), acl.AnonymousID, acl.Token{AccessorID: acl.AnonymousID, Grants: snap.Tokens[0].Grants}, client.Query{})
 		m.must(err)
 		resolves(c.byHand)
 		if plan = m.apply(snap); !plan.Complete() || (len(plan.Notes) == 1) != (policy == "deny") {
@@ -339,11 +339,11 @@ func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
 func TestConsulImportKeepsBothRowsOfAName(t *testing.T) {
 	t.Parallel()
 	m, ctx := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "deny", tokens { initial_management = "`+consulRoot+`" } }`), t.Context()
-	_, err := m.root.Policies().Create(ctx, acl.Policy{Name: "ui", Rules: `key "muster" { policy = "write" }`}, client.Query{})
+	_, err := client.Policies(m.root).Create(ctx, acl.Policy{Name: "ui", Rules: `key "muster" { policy = "write" }`}, client.Query{})
 	m.must(err)
-	_, err = m.root.Roles().Create(ctx, acl.Role{Name: "ui", Grants: acl.Grants{Policies: []acl.Link{{Name: "ui"}}}}, client.Query{})
+	_, err = client.Roles(m.root).Create(ctx, acl.Role{Name: "ui", Grants: acl.Grants{Policies: []acl.Link{{Name: "ui"}}}}, client.Query{})
 	m.must(err)
-	own, err := m.root.Tokens().Create(ctx, acl.Token{Roles: []acl.Link{{Name: "ui"}}}, client.Query{})
+	own, err := client.Tokens(m.root).Create(ctx, acl.Token{Roles: []acl.Link{{Name: "ui"}}}, client.Query{})
 	m.must(err)
 	id := func(n int) string { return fmt.Sprintf("44444444-0000-4000-8000-%012d", n) }
 	snap := &consuldata.Snapshot{

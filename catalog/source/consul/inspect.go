@@ -218,7 +218,7 @@ const builtinPrefix = "00000000-0000-0000-0000-0000000000"
 // ReadACLs returns the policies, roles and unexpired tokens by kind and ID, each as text that differs whenever their
 // permissions differ. It has no secrets. It returns nil if ACLs are off.
 func ReadACLs(ctx context.Context, agent *client.Client) (map[string]string, error) {
-	policies, err := agent.Policies().List(ctx, client.Query{})
+	policies, err := client.Policies(agent).List(ctx, client.Query{})
 	if e, is := errors.AsType[*client.Error](err); is && e.Status == http.StatusUnauthorized {
 		return nil, nil
 	} else if err != nil {
@@ -226,11 +226,11 @@ func ReadACLs(ctx context.Context, agent *client.Client) (map[string]string, err
 	}
 	policies = slices.DeleteFunc(policies, func(p acl.Policy) bool { return strings.HasPrefix(p.ID, builtinPrefix) })
 	err = summarize(parallel.Map(len(policies), writers, func(i int) (err error) { // the list has no rules
-		policies[i], err = agent.Policies().Read(ctx, policies[i].ID, client.Query{})
+		policies[i], err = client.Policies(agent).Read(ctx, policies[i].ID, client.Query{})
 		return err
 	}))
-	roles, rolesErr := agent.Roles().List(ctx, client.Query{})
-	tokens, tokensErr := agent.Tokens().List(ctx, client.Query{})
+	roles, rolesErr := client.Roles(agent).List(ctx, client.Query{})
+	tokens, tokensErr := client.Tokens(agent).List(ctx, client.Query{})
 	if err := cmp.Or(err, rolesErr, tokensErr); err != nil {
 		return nil, err
 	}

@@ -27,17 +27,17 @@ type kind[T any] struct {
 }
 
 var tokenKind = kind[acl.Token]{
-	name: "token", plural: "tokens", flags: []string{"accessor-id", "id"}, rows: (*client.Client).Tokens, ofMethod: true, separator: "\n",
+	name: "token", plural: "tokens", flags: []string{"accessor-id", "id"}, rows: client.Tokens, ofMethod: true, separator: "\n",
 	id: func(t acl.Token) string { return t.AccessorID }, text: acl.Token.Text, entry: acl.Token.Text,
 }
 
 var policyKind = kind[acl.Policy]{
-	name: "policy", plural: "policies", flags: []string{"id"}, rows: (*client.Client).Policies, named: true,
+	name: "policy", plural: "policies", flags: []string{"id"}, rows: client.Policies, named: true,
 	id: func(p acl.Policy) string { return p.ID }, text: acl.Policy.Text, entry: acl.Policy.Entry,
 }
 
 var roleKind = kind[acl.Role]{
-	name: "role", plural: "roles", flags: []string{"id"}, rows: (*client.Client).Roles, named: true,
+	name: "role", plural: "roles", flags: []string{"id"}, rows: client.Roles, named: true,
 	id: func(r acl.Role) string { return r.ID }, text: acl.Role.Text, entry: acl.Role.Entry,
 }
 

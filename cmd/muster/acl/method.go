@@ -12,12 +12,12 @@ import (
 )
 
 var methodKind = kind[acl.AuthMethod]{
-	name: "auth method", plural: "auth methods", flags: []string{"name"}, rows: (*client.Client).AuthMethods,
+	name: "auth method", plural: "auth methods", flags: []string{"name"}, rows: client.AuthMethods,
 	id: func(m acl.AuthMethod) string { return m.Name }, text: acl.AuthMethod.Text, entry: acl.AuthMethod.Entry,
 }
 
 var ruleKind = kind[acl.BindingRule]{
-	name: "binding rule", plural: "binding rules", flags: []string{"id"}, rows: (*client.Client).BindingRules, ofMethod: true,
+	name: "binding rule", plural: "binding rules", flags: []string{"id"}, rows: client.BindingRules, ofMethod: true,
 	id: func(r acl.BindingRule) string { return r.ID }, text: acl.BindingRule.Text, entry: acl.BindingRule.Entry,
 }
 

@@ -84,7 +84,7 @@ func (s *commandSet) tokenReadCommand() *cli.Command {
 				}
 				return s.showACL(c, t, t.Text(c.Bool("meta")))
 			}
-			t, err := agent.Tokens().Read(c.Context, accessor, console.Query(c))
+			t, err := client.Tokens(agent).Read(c.Context, accessor, console.Query(c))
 			if err != nil {
 				return err
 			}

@@ -35,7 +35,7 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 		p.noteLeftOut("policies, roles and tokens", count, "-without-acls is set")
 		return nil
 	}
-	tokens, err := p.muster.Tokens().List(ctx, client.Query{})
+	tokens, err := client.Tokens(p.muster).List(ctx, client.Query{})
 	if answer, is := errors.AsType[*client.Error](err); is && answer.Status == http.StatusUnauthorized {
 		return errors.New("ACLs protect this data in Consul, and are off in muster: turn them on, or import with -without-acls")
 	}
@@ -97,7 +97,7 @@ func (a *aclPlanner) accept(c acl.Change, err error) error {
 }
 
 func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error {
-	api := a.muster.Policies()
+	api := client.Policies(a.muster)
 	have, err := api.List(ctx, client.Query{})
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error 
 }
 
 func (a *aclPlanner) planRoles(ctx context.Context, rows []acl.Role) error {
-	api := a.muster.Roles()
+	api := client.Roles(a.muster)
 	have, err := api.List(ctx, client.Query{})
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func links[T any](all []acl.Link, kind string, names map[string]string, imported
 
 // planToken plans one token. is and twin are muster's tokens with its accessor and with its secret, or nil.
 func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
-	api, name := a.muster.Tokens(), strings.TrimSpace(row.AccessorID+" "+row.Description)
+	api, name := client.Tokens(a.muster), strings.TrimSpace(row.AccessorID+" "+row.Description)
 	if at := row.ExpirationTime; at != nil && !at.IsZero() && time.Until(*at) < acl.MinExpiration {
 		a.skip(tokenKind, name, LeftOut, "it has expired, or does so within a minute")
 		return
@@ -233,7 +233,7 @@ func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
 // any. The import cannot see the tokens of all agents, so it leaves a change that could stop DNS to the operator.
 func (a *aclPlanner) planAnonymous(name string, want acl.Token, is *acl.Token, same bool) {
 	want.Description, want.SecretID = is.Description, ""
-	write := update(a.muster.Tokens(), want.AccessorID, want)
+	write := update(client.Tokens(a.muster), want.AccessorID, want)
 	const refuses = "agents without acl.tokens.dns or acl.tokens.default refuse DNS queries for the nodes and services that it may not read"
 	switch open, err := a.keepsDNS(want); {
 	case err != nil:

@@ -20,7 +20,7 @@ func (a *aclPlanner) planLogins(ctx context.Context, snap *consuldata.Snapshot) 
 	if len(snap.AuthMethods) == 0 {
 		return nil
 	}
-	rules, err := a.muster.BindingRules().List(ctx, client.Query{})
+	rules, err := client.BindingRules(a.muster).List(ctx, client.Query{})
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (a *aclPlanner) planMethod(ctx context.Context, row *consuldata.AuthMethod)
 	if cfg := want.Config; len(cfg.JWTSupportedAlgs) == 0 && cfg.OIDCDiscoveryURL == "" {
 		cfg.JWTSupportedAlgs = acl.JWTAlgorithms() // Consul enforces its default only with discovery
 	}
-	api := a.muster.AuthMethods()
+	api := client.AuthMethods(a.muster)
 	switch is, err := api.Read(ctx, want.Name, client.Query{}); {
 	case client.IsNotFound(err):
 		a.add(methodKind, want.Name, create(api, want))
@@ -93,7 +93,7 @@ func normalMethod(m acl.AuthMethod) acl.AuthMethod {
 // planRule plans a rule of a method, which is nil unless it is imported. With muster's own method of that name, the rule would give
 // permissions to the workloads of another issuer.
 func (a *aclPlanner) planRule(want acl.BindingRule, m *acl.AuthMethod, have []acl.BindingRule) {
-	api, name := a.muster.BindingRules(), fmt.Sprintf("%s of %s", want.ID, want.AuthMethod)
+	api, name := client.BindingRules(a.muster), fmt.Sprintf("%s of %s", want.ID, want.AuthMethod)
 	if m == nil {
 		a.skip(ruleKind, name, Refused, noMethod)
 		return
@@ -140,7 +140,7 @@ func sameJSON[T any](a, b T) bool {
 // createToken returns the write of a new token, which may come from a login.
 func (a *aclPlanner) createToken(want acl.Token) writeFunc {
 	if want.AuthMethod == "" {
-		return create(a.muster.Tokens(), want)
+		return create(client.Tokens(a.muster), want)
 	}
 	return func(ctx context.Context) error {
 		_, err := a.muster.ImportLoginToken(ctx, want, client.Query{})
