@@ -85,7 +85,7 @@ type ExplainedName struct {
 	Near string `json:",omitempty"`
 	// Withheld names the permission that the DNS token lacks to see more instances.
 	Withheld string `json:",omitempty"`
-	// Refused lists this agent's registrations of the service that ACLs deny, with reasons. The catalog may be outdated
+	// Refused lists this agent's registrations of the service that the servers refuse, and why. The catalog may be outdated
 	// for them.
 	Refused []string `json:",omitempty"`
 	// Outdated names each source of the instances that nobody keeps current, with its age and the reason.

@@ -96,12 +96,25 @@ func (r commandRow) checkSize() error {
 	return nil
 }
 
+// conditionBytes returns the length of a check's condition with its cause, or 0 for other rows.
+func (r commandRow) conditionBytes() int {
+	switch row := r.value.(type) {
+	case *catalog.Check:
+		return len(row.Condition) + len(row.LateCause)
+	case *SetStatus:
+		return len(row.Condition) + len(row.LateCause)
+	}
+	return 0
+}
+
 // Limits of one request, in addition to MaxKeyBytes, MaxValueBytes and MaxTxnOps.
 const (
 	// maxBatchReports is how many registrations and check results one batch holds. Agents send at most 512.
 	maxBatchReports = 1024
 	// maxOutputBytes allows for JSON, which replaces each invalid UTF-8 byte with three bytes.
 	maxOutputBytes = 3 * catalog.MaxCheckOutput
+	// maxConditionBytes bounds the condition of a check together with its cause, for which no service's room pays.
+	maxConditionBytes = 64
 )
 
 // WithinRequestLimits returns an error if a command exceeds what one HTTP request or one agent report can contain. A
@@ -156,6 +169,9 @@ func atMost(n, limit int, format string) error {
 func (s *requestSize) add(c Command) error {
 	for _, r := range rowsIn(c) {
 		if err := atMost(len(r.output), maxOutputBytes, "the output of a check has %d bytes, the limit is %d"); err != nil {
+			return err
+		}
+		if err := atMost(r.conditionBytes(), maxConditionBytes, "the condition of a check has %d bytes, the limit is %d"); err != nil {
 			return err
 		}
 		if i, is := r.value.(*catalog.Instance); is && len(i.TagRules) > catalog.MaxTagRules {

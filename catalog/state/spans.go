@@ -44,6 +44,12 @@ func instancesOf(service string) btree.Span[instanceRow] {
 	return func(i *instanceRow) int { return catalog.CompareFold(i.Key(packed.InstanceName), service) }
 }
 
+// instancesOfOn selects the instances of a service on one node.
+func instancesOfOn(service, node string) btree.Span[instanceRow] {
+	ofService, onNode := instancesOf(service), instancesOn(node)
+	return func(i *instanceRow) int { return cmp.Or(ofService(i), onNode(i)) }
+}
+
 // instancesPast selects the instances of all services that sort after the given one.
 func instancesPast(service string) btree.Span[instanceRow] {
 	return func(i *instanceRow) int {

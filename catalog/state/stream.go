@@ -39,10 +39,16 @@ func (c *ChangeLog) retains(index uint64) bool {
 func (c *ChangeLog) RowsForLevel(level int) *rowstream.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for level = min(level, catalog.Level); level > 0 && tablesOf(c.head).sums.hashes[level] == 0; {
+	for level = min(level, catalog.Level); level > 0 && !tablesOf(c.head).hasRowsOfLevel(level); {
 		level--
 	}
 	return c.share(level)
+}
+
+// hasRowsOfLevel reports whether followers of a level get rows that those of the level below it do not. The sums leave
+// out the rows that exist only once, such as the room.
+func (t *tables) hasRowsOfLevel(level int) bool {
+	return t.sums.hashes[level] != 0 || (level == catalog.LevelRooms && t.room != nil)
 }
 
 // Chunks calls do with the output of PersistDiscovery, until do returns an error. A chunk is valid only during the

@@ -337,6 +337,7 @@ var commandMatrix = []struct {
 	{".......m ...M... ....", &command.ChangeLogins{DeleteRule: queryID}},
 	{"........ ....... ....", &command.ChangeEnrolment{RevokeHost: "n1"}},
 	{"........ ....... ....", &command.CopyACL{}},
+	{"........ ....... ....", &command.SetRoom{Bytes: 1}},
 	{byService, &command.ForcePrimary{Node: "n1", ID: "web", Tag: "primary"}},
 	{byOperator, &command.SetFailover{}},
 	{byOperator, &command.LiftBrake{}},

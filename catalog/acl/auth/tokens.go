@@ -190,11 +190,7 @@ func (x *Enforcer) AddStats(out stats.Values, s *state.Snapshot, node string, re
 	}
 
 	for _, r := range refused {
-		what := stats.RefusedNode
-		if r.ServiceID != "" {
-			what = stats.RefusedService + r.ServiceID
-		}
-		out.SetText(stats.Refused.Item(what), r.Reason)
+		out.SetText(stats.Refused.Item(stats.RefusedName(r.ServiceID)), r.Reason)
 	}
 }
 

@@ -231,10 +231,19 @@ const batchSize = 256
 func (c *musterSide) apply(ctx context.Context, changes []Change) error {
 	var errs []error
 	for part := range slices.Chunk(changes, batchSize) {
-		batch := &command.Batch{}
-		for i := range part {
-			batch.Commands = append(batch.Commands, part[i].command())
+		snap, batch := c.snapshot(), &command.Batch{}
+		for _, change := range part {
+			if err := change.requireRoom(snap); err != nil {
+				errs = append(errs, err)
+				batch.Commands = append(batch.Commands, healthOf(snap, change.Register)...)
+			} else {
+				batch.Commands = append(batch.Commands, change.command())
+			}
 		}
+		if len(batch.Commands) == 0 {
+			continue
+		}
+
 		res, err := c.raft.Apply(ctx, batch)
 		if err != nil {
 			return fmt.Errorf("write copies: %w", err)

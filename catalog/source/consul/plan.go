@@ -222,6 +222,6 @@ func sameInstance(want, is *catalog.Instance) bool {
 }
 
 func sameCheck(want, is *catalog.Check) bool {
-	return want.Name == is.Name && want.Status == is.Status && want.Notes == is.Notes && want.Output == is.Output &&
-		want.ServiceID == is.ServiceID && want.Type == is.Type
+	return want.Name == is.Name && want.Status == is.Status && want.ServiceID == is.ServiceID && want.Type == is.Type &&
+		catalog.StoredAs(want.Notes, is.Notes) && catalog.StoredAs(want.Output, is.Output)
 }

@@ -145,14 +145,16 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	case want == nil:
 		update = removal
 	case have == nil:
-		if refused = w.room(snap); refused == nil {
+		if refused = cmp.Or(w.room(snap), requireRoom(snap, node, want, check)); refused == nil {
 			registration = []command.TxnOp{setInstance(want), setCheck(check)}
 		}
 	default:
 		if !want.SameAs(have) {
-			registration = []command.TxnOp{setInstance(want), setCheck(check)}
+			if refused = requireRoom(snap, node, want, check); refused == nil {
+				registration = []command.TxnOp{setInstance(want), setCheck(check)}
+			}
 		}
-		if stored := snap.Check(node, check.ID); stored == nil || stored.Status != check.Status || stored.Output != check.Output || stored.ServiceID != id {
+		if !hasResult(snap.Check(node, check.ID), check) {
 			update = []command.TxnOp{setCheck(check)}
 		}
 	}
@@ -170,6 +172,19 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	if removal != nil {
 		c.withdrawals = append(c.withdrawals, removal)
 	}
+}
+
+// requireRoom returns an error if the servers would refuse an instance for its size. That keeps the retries out of raft.
+func requireRoom(snap *state.Snapshot, node string, i *catalog.Instance, c *catalog.Check) error {
+	return snap.RequireRoom(&command.Register{
+		Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Instance: i, Checks: []*catalog.Check{c},
+	})
+}
+
+// hasResult reports whether a stored check, which may be nil, has the owner and the result of the wanted one.
+func hasResult(stored, want *catalog.Check) bool {
+	return stored != nil && stored.ServiceID == want.ServiceID && stored.Status == want.Status &&
+		catalog.StoredAs(want.Output, stored.Output)
 }
 
 func setInstance(i *catalog.Instance) command.TxnOp {

@@ -20,8 +20,9 @@ import (
 	"muster/catalog/stats"
 )
 
-func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
+func (h *handlers) agentSelf(r *endpoint.Request) (endpoint.Response, error) {
 	self := h.Agent.Self()
+	hideUnreadableNames(r, self.Stats)
 	out := api.AgentSelf{
 		Config: api.AgentConfig{
 			Datacenter: h.Datacenter, PrimaryDatacenter: h.Datacenter,
@@ -52,6 +53,16 @@ func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
 		}
 	}
 	return endpoint.JSON(out), nil
+}
+
+// hideUnreadableNames removes the names that the figures have from the catalog, unless the caller may read them there.
+func hideUnreadableNames(r *endpoint.Request, figures stats.Values) {
+	if r.Check(acl.Service, acl.Read, figures.Text(stats.FullestService)) != nil {
+		figures.Delete(stats.FullestService)
+	}
+	if r.Check(acl.Node, acl.Read, figures.Text(stats.FullestNode)) != nil {
+		figures.Delete(stats.FullestNode)
+	}
 }
 
 func (h *handlers) agentVersion(*endpoint.Request) (endpoint.Response, error) {

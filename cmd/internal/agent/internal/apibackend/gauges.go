@@ -42,7 +42,9 @@ func (rp *Reporter) UpdateGauges() {
 	rp.updateSourceGauges()
 	rp.Metrics.Config.SetMistakes(len(rp.Files.Mistakes()), rp.Files.WrongFile())
 	rp.Metrics.Config.SetMissingListeners(len(rp.Listeners.Missing()))
-	rp.Metrics.ACL.SetRefusedRegistrations(len(rp.Syncer.Refusals()))
+	denied, noRoom := rp.refusals()
+	rp.Metrics.ACL.SetRefusedRegistrations(len(denied))
+	rp.Metrics.Load.SetRooms(snap.Room(), snap.FullestAccount().Bytes, len(noRoom))
 	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])
 	rp.Metrics.Checks.SetUnprobed(rp.Probes.CountUnprobed())
 }

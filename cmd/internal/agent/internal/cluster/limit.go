@@ -30,6 +30,11 @@ func (s *Self) ownRoom() int {
 	return admission.LimitFor(memory)
 }
 
+// serviceRoom returns the room that this server wants each service to have.
+func (s *Self) serviceRoom() int {
+	return admission.RoomFor(s.ownRoom(), s.Config().MaxDataBytes > 0)
+}
+
 // machineMemory returns 0 if the system does not tell.
 var machineMemory = sync.OnceValue(func() uint64 {
 	total, _ := memlimit.FromSystem()
