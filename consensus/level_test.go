@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/consensus/raftnet"
 	"muster/contrib/testkit/testwait"
@@ -88,4 +89,17 @@ func TestAnOlderClusterIsNoLineageConflict(t *testing.T) {
 			t.Errorf("the handshake has the lowest level %d, so upgraded servers would refuse each other", own.MinLevel)
 		}
 	})
+}
+
+// An older server stops at a command that it does not know, whichever code has sent it.
+func TestLaterCommandStaysOutOfTheLog(t *testing.T) {
+	r, rows := leader(t, config(t.TempDir()))
+	put(t, r, "a")
+	before := rows.Applied()
+
+	_, err := r.Apply(t.Context(), &command.SetRoom{Bytes: 1})
+
+	if catalog.CodeOf(err) != catalog.Unavailable || rows.Applied() != before {
+		t.Errorf("at level %d: got %v and index %d, want a refusal at index %d", rows.Snapshot().Level(), err, rows.Applied(), before)
+	}
 }

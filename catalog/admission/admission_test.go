@@ -227,3 +227,21 @@ func TestHealthPassesAFullGate(t *testing.T) {
 		}
 	})
 }
+
+func TestRoomFor(t *testing.T) {
+	for _, row := range []struct {
+		name         string
+		limit        int
+		isConfigured bool
+		want         int
+	}{
+		{"a small server", 128 * mib, false, 32 * mib},
+		{"a large server, whose clients may be small", 1024 * mib, false, 64 * mib},
+		{"a server that does not know its memory", 0, false, 64 * mib},
+		{"the operator's choice", 1024 * mib, true, 256 * mib},
+	} {
+		if got := RoomFor(row.limit, row.isConfigured); got != row.want {
+			t.Errorf("%s: the room is %d, want %d", row.name, got, row.want)
+		}
+	}
+}

@@ -527,6 +527,35 @@ func TestARefusalHoldsBackNothingElse(t *testing.T) {
 	})
 }
 
+func TestServiceFillsItsRoomAndThenWaits(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.must(&command.SetLevel{Level: catalog.Level, Lineage: w.state.Snapshot().Lineage()})
+		w.must(&command.SetRoom{Bytes: 20_000})
+		prod := w.newCluster("1")
+		prod.set("web", sequence(40)...)
+		a := w.start("a", "prod", prod)
+
+		time.Sleep(recovery)
+		a.expectStatus("cannot grow past their room")
+		if used := w.state.Snapshot().FullestAccount().Bytes; used < 17_000 {
+			t.Errorf("web takes %d bytes, although more of its pods would fit", used)
+		}
+
+		w.setRefuse(func(c command.Command) error {
+			if txn, is := c.(*command.Txn); is && slices.ContainsFunc(txn.Ops, func(op command.TxnOp) bool { return op.Service != nil }) {
+				t.Error("a pod that has no room is sent again")
+			}
+			return nil
+		})
+		time.Sleep(3 * recovery)
+		w.setRefuse(nil)
+
+		w.must(&command.SetRoom{Bytes: 1 << 20})
+		w.expect(recovery, "web", sequence(40)...)
+		a.expectStatus("")
+	})
+}
+
 func TestRowsThatTheTokenMayNotCorrectAreRemoved(t *testing.T) {
 	inWorld(t, func(w *world) {
 		prod := w.newCluster("1")

@@ -242,6 +242,9 @@ func (c *changes) write(ctx context.Context, abort context.CancelCauseFunc, comm
 				return
 			}
 			err := commit(ctx, slices.Concat(part...))
+			if state.IsRoomRefusal(err) && len(part) > 1 {
+				err = fillRoom(ctx, part, commit)
+			}
 			if code := catalog.CodeOf(err); err != nil && (code == catalog.Unavailable || code == catalog.Conflict) {
 				abort(err)
 				failure = context.Cause(ctx)
@@ -256,4 +259,15 @@ func (c *changes) write(ctx context.Context, abort context.CancelCauseFunc, comm
 		writeAll(c.withdrawals)
 	}
 	return failure
+}
+
+// fillRoom commits instances one by one, until the first fails. If each of them fits the room of its Service alone, but
+// not all of them together, they would otherwise be sent and refused together for ever.
+func fillRoom(ctx context.Context, instances [][]command.TxnOp, commit commitFunc) error {
+	for _, ops := range instances {
+		if err := commit(ctx, ops); err != nil {
+			return err
+		}
+	}
+	return nil
 }

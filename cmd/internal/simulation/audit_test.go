@@ -163,5 +163,5 @@ func (c *cluster) copiesEqual() error {
 			}
 		}
 	}
-	return nil
+	return c.accountsEqual()
 }

@@ -179,6 +179,7 @@ var actions = map[string]map[string]action{
 		"query":       (*cluster).query,       // At, Name, Query; without one it is deleted
 		"watch":       (*cluster).watch,       // At, as the reader Name; by blocking queries, or the Value stream
 		"greed":       (*cluster).greed,       // At
+		"flood":       (*cluster).flood,       // At fills the room of a service, which the server To has made small
 		"login":       (*cluster).login,       // At
 		"tour":        (*cluster).tour,        // At
 		"intrude":     (*cluster).intrude,     // At

@@ -86,6 +86,7 @@ var uses = []choice{
 	{2, func(s Setup) bool { return s.Remote }, func(d *drawer) { d.onHost(Step{Do: "exclude", Off: d.chance(2)}) }},
 	{2, nil, (*drawer).watch},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "greed"}) }},
+	{1, nil, func(d *drawer) { d.onHost(Step{Do: "flood", To: one(d, "leader", "follower")}) }},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "tour"}) }},
 	{3, withACL, func(d *drawer) {
 		d.onHost(Step{Do: "grant", Name: one(d, Readers...), Rights: d.rights(), Off: d.chance(4)})
