@@ -145,14 +145,16 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	case want == nil:
 		update = removal
 	case have == nil:
-		if refused = w.room(snap); refused == nil {
+		if refused = cmp.Or(w.room(snap), requireRoom(snap, node, want, check)); refused == nil {
 			registration = []command.TxnOp{setInstance(want), setCheck(check)}
 		}
 	default:
 		if !want.SameAs(have) {
-			registration = []command.TxnOp{setInstance(want), setCheck(check)}
+			if refused = requireRoom(snap, node, want, check); refused == nil {
+				registration = []command.TxnOp{setInstance(want), setCheck(check)}
+			}
 		}
-		if stored := snap.Check(node, check.ID); stored == nil || stored.Status != check.Status || stored.Output != check.Output || stored.ServiceID != id {
+		if !hasResult(snap.Check(node, check.ID), check) {
 			update = []command.TxnOp{setCheck(check)}
 		}
 	}
@@ -170,6 +172,19 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	if removal != nil {
 		c.withdrawals = append(c.withdrawals, removal)
 	}
+}
+
+// requireRoom returns an error if the servers would refuse an instance for its size. That keeps the retries out of raft.
+func requireRoom(snap *state.Snapshot, node string, i *catalog.Instance, c *catalog.Check) error {
+	return snap.RequireRoom(&command.Register{
+		Node: catalog.Node{Name: node}, SkipNodeUpdate: true, Instance: i, Checks: []*catalog.Check{c},
+	})
+}
+
+// hasResult reports whether a stored check, which may be nil, has the owner and the result of the wanted one.
+func hasResult(stored, want *catalog.Check) bool {
+	return stored != nil && stored.ServiceID == want.ServiceID && stored.Status == want.Status &&
+		catalog.StoredAs(want.Output, stored.Output)
 }
 
 func setInstance(i *catalog.Instance) command.TxnOp {
@@ -227,6 +242,9 @@ func (c *changes) write(ctx context.Context, abort context.CancelCauseFunc, comm
 				return
 			}
 			err := commit(ctx, slices.Concat(part...))
+			if state.IsRoomRefusal(err) && len(part) > 1 {
+				err = fillRoom(ctx, part, commit)
+			}
 			if code := catalog.CodeOf(err); err != nil && (code == catalog.Unavailable || code == catalog.Conflict) {
 				abort(err)
 				failure = context.Cause(ctx)
@@ -241,4 +259,15 @@ func (c *changes) write(ctx context.Context, abort context.CancelCauseFunc, comm
 		writeAll(c.withdrawals)
 	}
 	return failure
+}
+
+// fillRoom commits instances one by one, until the first fails. If each of them fits the room of its Service alone, but
+// not all of them together, they would otherwise be sent and refused together for ever.
+func fillRoom(ctx context.Context, instances [][]command.TxnOp, commit commitFunc) error {
+	for _, ops := range instances {
+		if err := commit(ctx, ops); err != nil {
+			return err
+		}
+	}
+	return nil
 }
