@@ -167,7 +167,7 @@ func (t *tx) excludeService(service string, l *layer) {
 			untagged[at] = true
 			changed := *i
 			changed.Tags = l.tagsLeftTo(i)
-			put(t, &t.instances, &changed)
+			t.instances.put(t.batch, &changed)
 		}
 
 		t.exclude(i, x)
@@ -223,13 +223,13 @@ func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
 	}
 }
 
-// putOverlayCheck is the part of [tx.putCheck] that DNS can see. In particular, the check does not repeat the tags of its
-// instance. An instance that loses 1,000 of its tags gets as many checks, and no limit on stored data counts those.
+// putOverlayCheck is the part of [tx.putCheck] that DNS can see. No account pays for the check, and it does not repeat the
+// tags of its instance, because an instance that loses 1,000 of its tags gets as many checks.
 func (t *tx) putOverlayCheck(c catalog.Check) {
-	old := t.check(c.Node, c.ID)
 	c.CreateIndex = t.index
 	c.ModifyIndex = t.index
-	put(t, &t.checks, &c)
+	old := t.checks.put(t.batch, &c)
+	t.recountAfterWrite(c.Node, c.ServiceID)
 
 	if old != nil && old.ServiceID != c.ServiceID {
 		old = nil

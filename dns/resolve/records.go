@@ -56,7 +56,7 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 			Weight: uint16(set[i].weight), Port: uint16(set[i].Instance.Port), Target: targets[i],
 		}
 		answer[n] = &records[n]
-		if !bare && g.add(targets[i], *set[i]) && l.addsNodeMeta(targets[i], set[i]) {
+		if !bare && g.add(targets[i], *set[i]) && g.hasRoom() && l.addsNodeMeta(targets[i], set[i]) {
 			g.addRepeated(metaTXT(targets[i], set[i].Node.Meta, ttl, everyKey)...)
 		}
 	}
@@ -106,6 +106,8 @@ type glue struct {
 // so the remaining targets get none.
 const maxGlueBytes = 4 << 20
 
+func (g *glue) hasRoom() bool { return g.spent < maxGlueBytes }
+
 // addRepeated adds records that count towards maxGlueBytes.
 func (g *glue) addRepeated(records ...dns.RR) {
 	for _, rr := range records {
@@ -114,10 +116,10 @@ func (g *glue) addRepeated(records ...dns.RR) {
 	g.records = append(g.records, records...)
 }
 
-// add adds the addresses of an instance's target. It reports false if the target was added before, or has no room.
+// add adds the addresses of an instance's target. It reports false if the target was added before.
 func (g *glue) add(target string, c candidate) bool {
 	key := catalog.Fold(target)
-	if g.seen[key] || g.spent > maxGlueBytes {
+	if g.seen[key] {
 		return false
 	}
 	g.seen[key] = true
@@ -133,6 +135,10 @@ func (g *glue) add(target string, c candidate) bool {
 
 // addHost adds the addresses of a host name within our zones.
 func (g *glue) addHost(host string) {
+	if !g.hasRoom() {
+		return
+	}
+
 	have := map[string]bool{} // a CNAME would be found once per type
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		sub, ok := g.untraced().follower(host)
