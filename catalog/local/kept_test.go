@@ -85,6 +85,10 @@ func TestSavedRegistrationsBeyondTheLimitKeepWorking(t *testing.T) {
 		t.Fatalf("%d of %d instances were loaded", got, saved)
 	}
 	must(t, s.Register(bulky("web", 0), false), s.Report("web0", health.Result{Status: catalog.Passing}))
+
+	smaller := bulky("web", 2)
+	smaller.Checks[0].Notes = ""
+	must(t, s.Register(smaller, false))
 	must(t, s.SetMaintenance("web0", true, "a reason", 0), s.Deregister("web1"))
 	if err := s.Register(bulky("web", 99), false); catalog.CodeOf(err) != catalog.Full {
 		t.Errorf("a new instance: %v", err)

@@ -18,13 +18,14 @@ func TestTheChangeLogCountsEveryField(t *testing.T) {
 		c.ID, c.Status = "c", catalog.Passing
 		return instance("n", "10.0.0.1", "a", "web", &c)
 	}
+	probe := &catalog.CheckDefinition{Header: map[string][]string{"A": {large}}}
 	withMesh := instance("n", "10.0.0.1", "a", "web")
 	withMesh.Instance.Mesh = &catalog.Mesh{SocketPath: large}
 
 	for name, c := range map[string]command.Command{
 		"the name of a check":      withCheck(catalog.Check{Name: large}),
 		"the tags in a check":      withCheck(catalog.Check{ServiceTags: []string{large}}),
-		"the headers of a probe":   withCheck(catalog.Check{Definition: &catalog.CheckDefinition{Header: map[string][]string{"A": {large}}}}),
+		"the headers of a probe":   withCheck(catalog.Check{Definition: probe}),
 		"notes that JSON escapes":  withCheck(catalog.Check{Notes: strings.Repeat("<", len(large)/5)}),
 		"the mesh of an instance":  withMesh,
 		"the ID of a missing node": &command.Deregister{Node: large},

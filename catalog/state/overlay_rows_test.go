@@ -84,6 +84,26 @@ func TestAQueryDoesNotPayForTheExclusionsOfOtherServices(t *testing.T) {
 	}
 }
 
+func TestAnExclusionFiresAllWatchesThatDNSTakes(t *testing.T) {
+	s := watchedState(t)
+	o := NewOverlay(s)
+	before := o.Snapshot()
+	_, guards := before.WatchBrake("a")
+	watches := map[string]<-chan struct{}{"guards": guards, "checks": before.ChecksChanged("n", "a")}
+	_, unknown := before.WatchEntries("unknown")
+
+	o.Set([]Exclusion{{Node: "n", ID: "a", Kind: Failed}})
+
+	for name, changed := range watches {
+		if !moved(changed) {
+			t.Errorf("the watch of the %s has not fired", name)
+		}
+	}
+	if moved(unknown) {
+		t.Error("cached answers for unknown services are void")
+	}
+}
+
 func TestLostTagsDoNotMultiplyTheOthers(t *testing.T) {
 	s := New()
 	c := instance("n", "10.0.0.1", "a", "web")

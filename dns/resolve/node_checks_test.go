@@ -77,7 +77,7 @@ func TestTheAdditionalSectionHasALimit(t *testing.T) {
 		}
 		for n := range instances {
 			web := &catalog.Instance{ID: fmt.Sprint("web", n), Name: "web", Address: fmt.Sprintf(c.address, n)}
-			other := &catalog.Instance{ID: fmt.Sprint("other", n), Name: "other", Address: fmt.Sprintf("10.2.%d.%d", n/200, n%200), Tags: tags}
+			other := &catalog.Instance{ID: fmt.Sprint("other", n), Name: "other", Address: fmt.Sprint("fd01::", n), Tags: tags}
 			mustApply(t, rows, &command.Register{Node: node, Instance: web})
 			mustApply(t, rows, &command.Register{Node: node, Instance: other})
 		}
