@@ -17,6 +17,9 @@ type ChangeLogins struct {
 	// MethodIndex is the method's CreateIndex for Login, and its ModifyIndex for SetKeys. So neither applies to another
 	// method of the same name.
 	MethodIndex uint64 `json:",omitempty"`
+	// IfIndex is the ModifyIndex that the replaced method or rule must have, or the Result is not OK. 0 means that it must
+	// not exist, and nil sets no condition.
+	IfIndex *uint64 `json:",omitempty" level:"11"`
 }
 
 // IssuerKeys replaces [acl.StoredMethod.Keys].

@@ -41,6 +41,8 @@ func applyChangeLogins(t *tx, c *command.ChangeLogins) (command.Result, error) {
 	err := command.RequireLevel(c, t.level)
 	switch {
 	case err != nil:
+	case t.isOutdated(c, c.IfIndex):
+		return command.Result{}, nil
 	case c.SetMethod != nil:
 		err = t.setMethod(*c.SetMethod)
 	case c.DeleteMethod != "":

@@ -35,12 +35,12 @@ func (s *Snapshot) Persist(w io.Writer) error {
 // PersistDiscovery writes the rows that followers hold: those that a [ChangeLog] covers, without secrets, and the
 // lineage.
 func (s *Snapshot) PersistDiscovery(w io.Writer) error {
-	return s.persistDiscovery(w, catalog.Level)
+	return s.PersistDiscoveryFor(w, catalog.Level)
 }
 
-// persistDiscovery is [Snapshot.PersistDiscovery] for a follower of the given level. Unlike in a server's snapshot, the
+// PersistDiscoveryFor is [Snapshot.PersistDiscovery] for a follower of the given level. Unlike in a server's snapshot, the
 // indexes come last.
-func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
+func (s *Snapshot) PersistDiscoveryFor(w io.Writer, level int) error {
 	reader := followersOf(level)
 	return s.persist(w, func(p *persister) {
 		for _, d := range schema.all {

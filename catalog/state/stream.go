@@ -56,5 +56,5 @@ func (t *tables) hasRowsOfLevel(level int) bool {
 func (s *Snapshot) Chunks(do func(rowstream.Chunk) error) error { return s.chunks(catalog.Level, do) }
 
 func (s *Snapshot) chunks(level int, do func(rowstream.Chunk) error) error {
-	return s.persistDiscovery(rowstream.NewSummer(do), level)
+	return s.PersistDiscoveryFor(rowstream.NewSummer(do), level)
 }

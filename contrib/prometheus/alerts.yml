@@ -301,6 +301,15 @@ groups:
           description: "At the limit, writes that add data are refused. Delete some, or give the servers more memory."
           runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterdatalimit"
 
+      - alert: MusterServiceRoom
+        expr: max by (job, cluster, datacenter) (muster_room_fullest_ratio) >= 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A service takes {{ $value | humanizePercentage }} of its room"
+          description: "At the limit, its new instances and checks are refused. muster doctor names the service."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterserviceroom"
+
       - alert: MusterClockWrong
         expr: abs(muster_clock_offset_seconds) > 60
         for: 2m
@@ -502,14 +511,14 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterconfigwrong"
 
       - alert: MusterRegistrationRefused
-        expr: muster_acl_refused_registrations > 0
+        expr: muster_acl_refused_registrations > 0 or muster_room_refused_registrations > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ range printf "muster:host{job=%q,cluster=%q,instance=%q}" $labels.job $labels.cluster $labels.instance
             | query }}{{ .Labels.node }}: {{ end -}}
-            ACLs refuse registrations of the agent at {{ $labels.instance }}
+            The servers refuse registrations of the agent at {{ $labels.instance }}
           description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
           runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterregistrationrefused"
 

@@ -139,7 +139,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: muster, instance: a}
             exp_annotations:
-              summary: "ACLs refuse registrations of the agent at a"
+              summary: "The servers refuse registrations of the agent at a"
               description: "DNS lacks these instances, or has an outdated version. muster doctor there names them and the reason."
               runbook_url: "http://127.0.0.1:8500/ui/docs/fix/runbook.md#musterregistrationrefused"
       - {eval_time: 10m, alertname: MusterRegistrationRefused}
@@ -303,6 +303,21 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="MusterDataLimit"}', eval_time: 5m}
       - {expr: 'count by (job, kind) (ALERTS{alertname="MusterDataLimit", alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{job="muster", kind="keys"}', value: 1}]}
+
+  - name: a service approaches its room, and then a host's registration has none
+    interval: 1m
+    input_series:
+      - {series: 'muster_room_fullest_ratio{job="muster", instance="a"}', values: '0.7x5 0.8x10'}
+      - {series: 'muster_room_fullest_ratio{job="muster", instance="b"}', values: '0.7x5 0.8x10'}
+      - {series: 'muster_acl_refused_registrations{job="muster", instance="b"}', values: '0x15'}
+      - {series: 'muster_room_refused_registrations{job="muster", instance="b"}', values: '0x7 1x8'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname=~"MusterServiceRoom|MusterRegistrationRefused"}', eval_time: 5m}
+      - expr: 'count by (alertname) (ALERTS{alertname=~"MusterServiceRoom|MusterRegistrationRefused", alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="MusterServiceRoom"}', value: 1}
+          - {labels: '{alertname="MusterRegistrationRefused"}', value: 1}
 
   - name: backups fail, and one that failed once was made soon after
     interval: 1m

@@ -16,9 +16,10 @@ func TestFullRoomAtAClient(t *testing.T) {
 		server.awaitRoot()
 		server.makeTokens()
 
-		client := c.start(setup{name: "c1", client: true, files: aclFile(`, "default_policy": "deny"`)})
-		client.shows(as(rootToken, "/v1/agent/self"), 200, `"room":"262144"`)
+		client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(`, "default_policy": "deny"`)})
+		client.shows(as(rootToken, "/v1/agent/self"), 200, `"c1"`)
 		client.mustPut(as(rootToken, "/v1/agent/token/agent"), `{"Token": "`+agentToken+`"}`)
+		client.shows(as(rootToken, "/v1/agent/self"), 200, `"room":"262144"`)
 
 		service := func(id string) string {
 			return fmt.Sprintf(`{"ID": %q, "Name": "web", "Service": "web", "Tags": [%q]}`, id, strings.Repeat("t", 70_000))
@@ -40,8 +41,8 @@ func TestFullRoomAtAClient(t *testing.T) {
 		client.shows(as(rootToken, "/v1/agent/self"), 200, `"fullest_service":"web"`)
 
 		const operator = "0f1e2d3c-0000-4000-8000-00000000a6e7"
-		server.mustPut(as(rootToken, "/v1/acl/policy"), `{"Name": "agents", "Rules": "agent_prefix \"\" { policy = \"read\" }"}`)
-		server.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+operator+`", "Policies": [{"Name": "agents"}]}`)
+		server.mustPut(as(rootToken, "/v1/acl/policy"), `{"Name": "figures", "Rules": "agent_prefix \"\" { policy = \"read\" }"}`)
+		server.mustPut(as(rootToken, "/v1/acl/token"), `{"SecretID": "`+operator+`", "Policies": [{"Name": "figures"}]}`)
 		client.shows(as(operator, "/v1/agent/self"), 200, `"fullest":"210888","limit"`)
 	})
 }

@@ -1,9 +1,8 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, primary.sh and rolling.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, primary.sh, room.sh and rolling.sh
 # Every agent of an enrolled cluster is upgraded under load, and goes back with all that was written.
 # That needs max_level only if the new program has a higher level.
 #
-# run.sh does not run this until the tree has a higher level than the last release. single_primary stands for the
-# feature of the new level here, so replace it with a feature of that level.
+# The room of a service stands for the features of the new level.
 
 kept_level() {
   start_old_cluster
@@ -51,7 +50,8 @@ upgrade_and_keep_level() {
   await_load
   expect_kept_level
 
-  expect_new_feature_off
+  expect_no_room_yet
+  expect_log_to_rest
 }
 
 take_all_back() {
@@ -63,7 +63,7 @@ take_all_back() {
   await 60 'the old release has the same contents' has_contents "$work/before"
   await 60 'the old program reads the snapshot' at_old s1 snapshot inspect "$work/kept.snap"
   is "${ip[c1]}" query c2 web.service
-  expect_same_primary # the old agents have read the registrations with single_primary, and their journals
+  expect_same_primary
   expect_no_alarm c1 c2
 }
 
@@ -72,13 +72,12 @@ finish_second_upgrade() {
   step 'a second upgrade finishes only when the operator says so'
   for host in s3 s2 s1 c1 c2; do switch $host new; done
   expect_kept_level
-  await_match 30 'the key is back, and not active' '*not active yet*' unprotected c1
   configure s2 level "\"max_level\": $new_level"
   await 60 's2 reloads' at s2 reload
   for host in s1 s2 s3; do await_new_level $host; done
   is '' find "$tmp"/s[0-9] -name 'kept-level.*'
 
-  for host in c1 c2; do await 150 "single_primary becomes active on $host by itself" gives '' unprotected $host; done
+  expect_large_service_to_stay
   expect_same_primary
 }
 
@@ -111,18 +110,8 @@ write_everything() {
   is "${ip[c1]}" query c2 web.service
 }
 
-# Below level 10, the servers drop single_primary. An agent that insisted on the key would send it again and again.
-expect_new_feature_off() {
-  local host command
-  step 'single_primary is not active, the commands say so, and no write repeats'
-  for host in c1 c2; do add_single_primary $host; done
-  for command in reload doctor 'why ledger'; do
-    # shellcheck disable=SC2086 # a command has several words
-    await_match 30 "$command says so" '*single_primary is not active yet*max_level keeps the cluster*' at c1 $command
-  done
-  refused 'single_primary is not active' at c2 services force-primary -id ledger
-  expect_same_primary
-
+# A leader that insisted on a command of the new level would send it again and again.
+expect_log_to_rest() {
   pause_load
   await 30 'the log comes to rest' log_rests_for 5
   resume_load

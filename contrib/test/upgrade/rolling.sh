@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, fast.sh and primary.sh
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh, fast.sh, primary.sh and room.sh
 # An enrolled cluster of three servers and two clients is upgraded under load.
 
 rolling() {
@@ -9,6 +9,7 @@ rolling() {
   upgrade_servers
   start_fast_service # its instances become flaky during the next step
   use_new_level_beside_old_client
+  expect_large_service_to_stay
   hang_beside_flaky_instance
   mix_commands_and_agents
   take_waiting_agent_back
@@ -21,12 +22,14 @@ rolling() {
 
 start_old_cluster() {
   local host
+  limit_servers
   init_host s1
   for host in s2 s3; do enroll_host $host "$(server_invitation s1)"; done
   for host in c1 c2; do enroll_host $host "$(client_invitation s1)"; done
   is 's1 s2 s3' voters at s1
   note_old_level s1
   register_web c2
+  start_large_service
 }
 
 register_web() {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds two datacenters.
+# Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds two datacenters, and
+# the ways back before and after the level has risen.
 # UPGRADE_SCENARIOS names the scenarios to run instead.
 # Scripts that get the same $BUILD_DIR share the program of the release.
 # Usage: contrib/test/upgrade/run.sh [-full]
@@ -16,6 +17,7 @@ setup ''
 . contrib/test/upgrade/load.sh
 . contrib/test/upgrade/fast.sh
 . contrib/test/upgrade/primary.sh
+. contrib/test/upgrade/room.sh
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
 . contrib/test/upgrade/kept_level.sh
@@ -25,17 +27,11 @@ step "build $last_release"
 program_of_release "$last_release"
 isolate --net || true # without namespaces, the random network keeps runs apart
 
-for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters}}; do
+for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters kept_level way_back}}; do
   step "$scenario, from $last_release"
   new_hosts "$(program_of_release "$last_release")"
   "$scenario"
   remove_hosts
 done
 
-# These two take an upgrade back before and after the level has risen. Add them to -full when this tree gets a new level.
-# This is no call of skip, which would fail the stage.
-if [ -n "${UPGRADE_FULL:-}" ] && [ -z "${UPGRADE_SCENARIOS:-}" ]; then
-  ! level_rises || fail 'the level rises now, so -full must run kept_level and way_back again'
-  echo "NOT RUN: kept_level and way_back need a release with a lower level, but the last release has level $new_level too"
-fi
 echo "upgrade passed (${SECONDS}s)"

@@ -1,8 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh and hosts.sh
 # An enrolled cluster returns to the old release after its level has risen. The steps and their price are those of
 # "Roll back by a snapshot" in reference/enrolment.md.
-#
-# run.sh does not run this until the tree has a higher level than the last release.
 
 way_back() {
   start_small_old_cluster

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
@@ -41,8 +42,18 @@ func requireIndex(r *endpoint.Request, stored uint64) error {
 	return err
 }
 
+// applyIfUnchanged commits a change, and returns errChanged if the state finds its IfIndex outdated. That happens if
+// another leader has committed an update since this one compared the request with the row.
+func applyIfUnchanged(r *endpoint.Request, c command.Command) error {
+	res, err := r.Apply(c)
+	if err == nil && !res.OK {
+		return errChanged
+	}
+	return err
+}
+
 // updateQueue serves updates on the leader, one at a time, so that no update is committed between another's comparison
-// and its commit. It is full during an update.
+// and its commit. It is full during an update. Below [catalog.LevelConditions], nothing else keeps them apart.
 type updateQueue chan struct{}
 
 func newUpdateQueue() updateQueue { return make(updateQueue, 1) }

@@ -19,7 +19,7 @@ func TestLoad(t *testing.T) {
 		{checkStorage, stats{"limit": "104857600", "services": "0"}, OK, "services take 0 MiB of 100 MiB"},
 		{checkStorage, stats{"limit": "104857600", "services": "0", "keys": "83886080"}, Warn, "keys take 80 MiB of 100 MiB"},
 		{checkStorage, stats{"limit": "104857600", "services": "104857600", "keys": "0"}, Fail, "services take 100 MiB of 100 MiB, so more are refused"},
-		{checkRoom, stats{"fullest": "1048576"}, Skip, "services have no limit until all servers use the newest level"},
+		{checkRoom, stats{"fullest": "1048576"}, OK, "the largest service takes 1 MiB, and has no limit until the cluster's level rises"},
 		{checkRoom, stats{"room": "67108864", "fullest": "1048576"}, OK, "the largest service takes 1 MiB of 64 MiB"},
 		{
 			checkRoom, stats{"room": "67108864", "fullest": "50331648", "fullest_service": "web"},

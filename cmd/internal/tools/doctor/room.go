@@ -22,11 +22,14 @@ func checkRoom(_ context.Context, c *agentInfo) []Finding {
 	}
 
 	room, _ := info.Uint(stats.Room)
-	if room == 0 {
-		return skip("services have no limit until all servers use the newest level")
+	used, known := info.Uint(stats.FullestBytes)
+	switch {
+	case !known:
+		return skip("this agent's version does not count it")
+	case room == 0:
+		return ok("%s %s, and has no limit until the cluster's level rises", describeFullest(info), formatSize(used))
 	}
 
-	used, _ := info.Uint(stats.FullestBytes)
 	text := fmt.Sprintf("%s %s of %s", describeFullest(info), formatSize(used), formatSize(room))
 	if used >= room/4*3 {
 		return warn(roomRemedy, "%s", text)
