@@ -25,6 +25,8 @@ type Host struct {
 	Revoked  bool `json:",omitempty"`
 	// Services is what a revoked host could register, as [ServicesIn] returns it. Until the revocation its policy says so.
 	Services []string `json:",omitempty"`
+	// HadPrefix says that it could also register the services with some prefix, which Services lacks.
+	HadPrefix bool `json:",omitempty" level:"11"`
 	// Marked means that all its certificates are refused once its row is gone. That holds for the clients that enrolled
 	// at [catalog.LevelHosts] or later. The row of any other host must stay, because it is the revocation.
 	Marked bool `json:",omitempty"`

@@ -240,6 +240,7 @@ func (t *tx) revokeHost(h *enrolment.Host) {
 
 	if policy, exists := t.acl.Policy(h.Policy); exists && t.level >= catalog.LevelHosts {
 		revoked.Services = enrolment.ServicesIn(policy)
+		revoked.HadPrefix = t.level >= catalog.LevelPrefixes && enrolment.AllowsPrefix(policy)
 	}
 	for _, change := range []acl.Change{{DeleteToken: h.Token}, {DeletePolicy: h.Policy}} {
 		_, _ = applyChangeACL(t, &command.ChangeACL{Change: change}) // fails only if an operator has deleted the row

@@ -209,6 +209,10 @@ func TestTheServicesOfALastHolder(t *testing.T) {
 		{"an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`)}, []string{"web"}, true},
 		{"an operator's prefix", "web1", nil, steps{setRules(`service_prefix "web" { policy = "write" }`)}, nil, false},
 		{"revoked with a prefix", "web1", nil, steps{setRules(`service_prefix "web" { policy = "write" }`), revoke}, nil, false},
+		{
+			"revoked with a prefix beside a name", "web1", nil,
+			steps{setRules(`service "db" { policy = "write" } service_prefix "web" { policy = "write" }`), revoke}, nil, false,
+		},
 		{"a prefix beside a name", "web1", nil, steps{setRules(`service "db" { policy = "write" } service_prefix "web" { policy = "write" }`)}, nil, false},
 	} {
 		inCluster(t, func(t *testing.T, c *cluster) {

@@ -38,7 +38,7 @@ func ServicesOf(snap *state.Snapshot, node string) (services []string, known boo
 	if slices.Equal(services, []string{enrolment.AnyService}) {
 		return nil, true
 	}
-	if len(services) == 0 || enrolment.AllowsPrefix(policy) {
+	if len(services) == 0 || h.HadPrefix || enrolment.AllowsPrefix(policy) {
 		return nil, false
 	}
 	return services, true
