@@ -22,8 +22,10 @@ type overlaidRows struct {
 	committed *Snapshot // with the generation of the layer
 	layer     *layer
 
-	services sync.Map // by folded name, a func() *Snapshot that derives once
-	all      func() *Snapshot
+	all func() *Snapshot
+
+	mu       sync.RWMutex
+	services map[string]func() *Snapshot // by folded name; each function derives once
 }
 
 // withLayer returns a snapshot of the same rows, whose queries see the exclusions of a layer.
@@ -34,7 +36,7 @@ func withLayer(from *Snapshot, l *layer) *Snapshot {
 		return &committed
 	}
 
-	rows := &overlaidRows{committed: &committed, layer: l}
+	rows := &overlaidRows{committed: &committed, layer: l, services: map[string]func() *Snapshot{}}
 	rows.all = sync.OnceValue(rows.deriveAll)
 
 	overlaid := committed
@@ -99,14 +101,28 @@ func (s *Snapshot) withoutLostTags(instances []*catalog.Instance) []*catalog.Ins
 
 func (o *overlaidRows) ofService(service string) *Snapshot {
 	name := catalog.Fold(service)
-	derive, known := o.services.Load(name)
-	if !known {
+	o.mu.RLock()
+	derive := o.services[name]
+	o.mu.RUnlock()
+
+	if derive == nil {
 		if !o.committed.HasService(name) { // callers can invent any number of names
 			return o.committed
 		}
-		derive, _ = o.services.LoadOrStore(name, sync.OnceValue(func() *Snapshot { return o.derive(name) }))
+		derive = o.addService(name)
 	}
-	return derive.(func() *Snapshot)()
+	return derive()
+}
+
+// addService returns the function that derives the rows of a service. Concurrent queries get the same one.
+func (o *overlaidRows) addService(name string) func() *Snapshot {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if o.services[name] == nil {
+		o.services[name] = sync.OnceValue(func() *Snapshot { return o.derive(name) })
+	}
+	return o.services[name]
 }
 
 func (o *overlaidRows) deriveAll() *Snapshot {
