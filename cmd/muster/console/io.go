@@ -212,6 +212,9 @@ func (con *Console) ConfirmLoss(c *cli.Context, what string) error {
 	return con.Confirm(c, what)
 }
 
+// WritesToTerminal reports whether standard output is a terminal.
+func (con *Console) WritesToTerminal() bool { return isTerminal(con.Stdout) }
+
 func isTerminal(stream any) bool {
 	if sticky, is := stream.(*stickyErrWriter); is {
 		stream = sticky.w

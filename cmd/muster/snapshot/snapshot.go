@@ -35,6 +35,7 @@ func Command(c *console.Console) *cli.Command {
 // file is a snapshot on disk.
 type file struct {
 	*os.File
+	name string // for messages
 	size int64
 }
 
@@ -51,7 +52,7 @@ func open(path string) (*file, error) {
 		_ = f.Close() // the first error is the one to report
 		return nil, err
 	}
-	return &file{f, info.Size()}, nil
+	return &file{File: f, name: path, size: info.Size()}, nil
 }
 
 // reader returns a reader for the file that reports progress to p and fails once ctx ends.
@@ -66,7 +67,7 @@ func (f *file) verify(ctx context.Context, p *console.Progress) (archive.Meta, e
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		return archive.Meta{}, fmt.Errorf("%s: %w", f.Name(), err)
+		return archive.Meta{}, fmt.Errorf("%s: %w", f.name, err)
 	}
 	return m, nil
 }
@@ -100,7 +101,7 @@ func (s *commandSet) verify(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	f, err := open(c.Args().First())
+	f, err := s.openInput(ctx, c.Args().First())
 	if err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (s *commandSet) verify(c *cli.Context) error {
 func (s *commandSet) saveCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "save",
-		Usage:     "write the state of the cluster to FILE, replacing it",
+		Usage:     "write the state of the cluster to FILE, replacing it, or to standard output for -",
 		ArgsUsage: "FILE",
 		Flags: console.AgentFlags(console.DatacenterFlag(),
 			console.SwitchFlag("stale", "let any server answer, even without a leader; the data may be old")),
@@ -132,6 +133,12 @@ func (s *commandSet) save(c *cli.Context) error {
 	if err := console.CheckArgs(c, 1, 1, "FILE"); err != nil {
 		return err
 	}
+	path := c.Args().First()
+	if path == stream && s.WritesToTerminal() {
+		return console.Usagef(c, "standard output is a terminal, which would damage the snapshot: "+
+			"redirect it to a file, and run `docker compose exec` with -T, or `docker exec` without -t")
+	}
+
 	agent, err := s.Agent(c)
 	if err != nil {
 		return err
@@ -144,17 +151,26 @@ func (s *commandSet) save(c *cli.Context) error {
 	}
 	defer body.Close()
 	p := s.Progress("Saving", -1)
-	m, kept, err := archive.Save(c.Args().First(), io.TeeReader(body, p))
+	var m archive.Meta
+	var kept *archive.Kept
+	report := s.Stdout
+	if path == stream {
+		report = s.Stderr
+		m, err = s.saveToOutput(io.TeeReader(body, p))
+	} else {
+		m, kept, err = archive.Save(path, io.TeeReader(body, p))
+	}
 	p.End()
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "Saved and verified snapshot to index %d\n", m.Index)
+
+	fmt.Fprintf(report, "Saved and verified snapshot to index %d\n", m.Index)
 	if age := m.Created.Sub(m.Current); !m.Current.IsZero() && age > stats.StaleAge {
 		fmt.Fprintf(s.Stderr, "Warning: %s has had no contact with a leader for %v: what was written since then is missing\n", terminal.Printable(m.Node), age.Round(time.Second))
 	}
 	if kept != nil {
-		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n", c.Args().First(), kept.Index, kept.Path)
+		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n", path, kept.Index, kept.Path)
 	}
 	return nil
 }
@@ -162,7 +178,7 @@ func (s *commandSet) save(c *cli.Context) error {
 func (s *commandSet) restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
-		Usage:     "replace the state of the cluster by the one in FILE",
+		Usage:     "replace the state of the cluster by the one in FILE, or on standard input for -",
 		ArgsUsage: "FILE",
 		Flags:     console.AgentFlags(console.DatacenterFlag()),
 		Action:    s.restore,
@@ -179,7 +195,7 @@ func (s *commandSet) restore(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	f, err := open(c.Args().First())
+	f, err := s.openInput(ctx, c.Args().First())
 	if err != nil {
 		return err
 	}

@@ -238,3 +238,26 @@ func TestSnapshotWithoutAnAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotThroughStandardStreams(t *testing.T) {
+	good := snapshotOf(t, "k")
+	cut := good[:len(good)-1]
+
+	for _, e := range []consoletest.Example{
+		{
+			Args: "snapshot save -", Responses: map[string]string{"GET /v1/snapshot": "200 " + good}, Requests: "GET /v1/snapshot",
+			Stdout: good, Stderr: "Saved and verified snapshot to index 3",
+		},
+		{
+			Args: "snapshot save -", Responses: map[string]string{"GET /v1/snapshot": "200 " + cut}, Requests: "GET /v1/snapshot",
+			Code: 1, Stdout: cut, Stderr: "no usable snapshot",
+		},
+		{
+			Args: "snapshot restore -", Stdin: good, Responses: map[string]string{"PUT /v1/snapshot": "200 "},
+			Requests: "PUT /v1/snapshot <- " + good, Stdout: "Restored snapshot\n", Stderr: "It has 1 key",
+		},
+		{Args: "snapshot restore -", Stdin: cut, Code: 1, Stderr: "standard input: "},
+	} {
+		e.Check(t, program)
+	}
+}
