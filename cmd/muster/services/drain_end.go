@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -36,15 +37,43 @@ func (s *commandSet) endDrain(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	id := c.String("service")
-	if err := agent.EndDrain(c.Context, id); err != nil {
+
+	drained, err := endDrainOf(c.Context, agent, c.String("service"))
+	for deadline := time.Now().Add(registrationTime); client.IsNotFound(err) && time.Now().Before(deadline); {
+		if err := wait.Sleep(c.Context, 100*time.Millisecond); err != nil {
+			return err
+		}
+		drained, err = endDrainOf(c.Context, agent, c.String("service"))
+	}
+	if err != nil {
 		return err
 	}
 
-	console.Linef(s.Stdout, "%s is no longer drained", drainSubject(id))
-	s.warnOfWhatIsStillOut(c.Context, agent, id)
-	s.warnOfHolds(c, agent, id)
+	console.Linef(s.Stdout, "%s is no longer drained", drained.subject())
+	s.warnAfterMaintenance(c, agent, drained)
 	return nil
+}
+
+// registrationTime is how long "drain -end" waits for an unknown service. A script runs it just after it has started a
+// container, which the agent may not have seen yet.
+const registrationTime = 3 * time.Second
+
+func endDrainOf(ctx context.Context, agent *client.Client, service string) (target, error) {
+	drained, err := findTarget(ctx, agent, service)
+	for _, id := range drained.ids {
+		if err := agent.EndDrain(ctx, id); err != nil {
+			return drained, err
+		}
+	}
+	return drained, err
+}
+
+// warnAfterMaintenance says what still keeps a target out of DNS.
+func (s *commandSet) warnAfterMaintenance(c *cli.Context, agent *client.Client, ended target) {
+	for _, id := range ended.ids {
+		s.warnOfWhatIsStillOut(c.Context, agent, id)
+		s.warnOfHolds(c, agent, id)
+	}
 }
 
 // warnOfWhatIsStillOut says which instances have other maintenance, or still wait after their drain. An empty ID means

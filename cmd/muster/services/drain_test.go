@@ -1,6 +1,7 @@
 package services
 
 import (
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,8 +10,20 @@ import (
 	"muster/cmd/muster/console/consoletest"
 )
 
-// withoutDNS adds the lookup for the warning about a last instance to an example. The agent denies it, or has no services.
-func withoutDNS(e consoletest.Example) consoletest.Example {
+// withoutDNS adds the lookups of -service and of a last instance to an example. The agent denies them, or has no services.
+func withoutDNS(e consoletest.Example) consoletest.Example { return withTargetLookup(withLastInstanceLookup(e)) }
+
+// withTargetLookup adds the request that asks whether the value of -service is an ID.
+func withTargetLookup(e consoletest.Example) consoletest.Example {
+	if _, after, found := strings.Cut(e.Args, "-service "); found && e.Requests != "" {
+		lookup := "GET /v1/agent/service/" + url.PathEscape(strings.Fields(after)[0])
+		e.Responses[lookup] = "403 Permission denied"
+		e.Requests = lookup + "\n" + e.Requests
+	}
+	return e
+}
+
+func withLastInstanceLookup(e consoletest.Example) consoletest.Example {
 	start := regexp.MustCompile(`(?m)^PUT /v1/agent/(drain|.*enable=true).*`).FindString(e.Requests)
 	if start == "" {
 		return e

@@ -72,6 +72,6 @@ func TestMaintDisableNamesRemainingHolds(t *testing.T) {
 		{Args: "maint -disable -service cache", Responses: held, Requests: cache + lookup, Stdout: "Maintenance of service \"cache\" is now disabled\n"},
 		{Args: "maint -disable", Responses: map[string]string{node: "200 ", self: "500 broken"}, Requests: node + awaited + "\n" + self, Stdout: disabled, Stderr: "A hold may still apply"},
 	} {
-		e.Check(t, program)
+		withTargetLookup(e).Check(t, program)
 	}
 }

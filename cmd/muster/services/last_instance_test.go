@@ -170,7 +170,7 @@ func TestAnAgentOutOfReachIsDialledOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	warnings, err := lastInstanceWarnings(t.Context(), agent, "web1")
+	warnings, err := lastInstanceWarnings(t.Context(), agent, target{"web1", []string{"web1"}})
 	if err == nil || len(warnings) > 0 || dials != 1 {
 		t.Errorf("after %d dials: the warnings %q and the error %v; want only an error, which ends the command", dials, warnings, err)
 	}

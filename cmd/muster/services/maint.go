@@ -30,7 +30,7 @@ func (s *commandSet) maintCommand() *cli.Command {
 			console.SwitchFlag("disable", "turn maintenance off"),
 			&cli.StringFlag{Name: "reason", Usage: "with -enable, `TEXT` that says why"},
 			&cli.DurationFlag{Name: "for", Usage: "with -enable, end maintenance after `DURATION`"},
-			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node"},
+			&cli.StringFlag{Name: "service", Usage: targetUsage + " instead of the node"},
 			console.FormatFlag(),
 		)...),
 		Action: s.maint,
@@ -54,7 +54,7 @@ func (s *commandSet) maint(c *cli.Context) error {
 	case service != "" && !enable && !disable:
 		return console.Usagef(c, "-service needs -enable or -disable")
 	case hold && c.IsSet("service"):
-		return console.Usagef(c, "-service is the ID of an instance of this agent; a hold takes -service-name")
+		return console.Usagef(c, "-service is for the instances of this agent; a hold takes -service-name")
 	case hold && !enable && !disable:
 		return console.Usagef(c, "a selection needs -enable or -disable")
 	case (c.Bool("dry-run") || c.Bool("force")) && !(hold && enable):
@@ -79,15 +79,22 @@ func (s *commandSet) maint(c *cli.Context) error {
 		return s.maintList(c, agent)
 	}
 
+	chosen, err := findTarget(c.Context, agent, service)
+	if err != nil {
+		return err
+	}
+
 	var warnings []string
 	if enable {
-		warnings, err = lastInstanceWarnings(c.Context, agent, service)
+		warnings, err = lastInstanceWarnings(c.Context, agent, chosen)
 		if err != nil {
 			return err
 		}
 	}
-	if err := agent.SetMaintenance(c.Context, service, enable, c.String("reason"), c.Duration("for")); err != nil {
-		return err
+	for _, id := range chosen.ids {
+		if err := agent.SetMaintenance(c.Context, id, enable, c.String("reason"), c.Duration("for")); err != nil {
+			return err
+		}
 	}
 	s.warnAll(warnings)
 
@@ -103,8 +110,7 @@ func (s *commandSet) maint(c *cli.Context) error {
 	}
 	console.Linef(s.Stdout, "%s is now %s", what, now)
 	if disable {
-		s.warnOfWhatIsStillOut(c.Context, agent, service)
-		s.warnOfHolds(c, agent, service)
+		s.warnAfterMaintenance(c, agent, chosen)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func TestReadyForAnInstance(t *testing.T) {
 			`200 [{"ServiceID": "web-1", "Type": "maintenance", "Status": "critical"},
 			{"CheckID": "a", "ServiceID": "web-1", "Awaited": true}]`, `waits for check "a"`},
 		{"ACLs refuse it", dns, `200 {"Names": [{"Refused": ["ACL not found"]}]}`, "ACL not found"},
-		{"not registered", service, "404 unknown", `no instance with the ID "web-1"`},
+		{"not registered", service, "404 unknown", `no instance with the ID or the name "web-1"`},
 		{"the agent is not ready", "GET /v1/health/ready", "503 loading", "loading"},
 	} {
 		responses := map[string]string{
