@@ -23,6 +23,10 @@ contents:
   - {src: contrib/systemd/muster-retry.service, dst: /usr/lib/systemd/system/muster-retry.service, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-dns.socket, dst: /usr/lib/systemd/system/muster-dns.socket, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-containers.service, dst: /usr/lib/systemd/system/muster-containers.service, file_info: {mode: 0644}}
+  - {src: contrib/systemd/muster-enroll.service, dst: /usr/lib/systemd/system/muster-enroll.service, file_info: {mode: 0644}}
+  - {src: contrib/systemd/muster-drain.service, dst: /usr/lib/systemd/system/muster-drain.service, file_info: {mode: 0644}}
+  - {src: contrib/systemd/muster-leave.service, dst: /usr/lib/systemd/system/muster-leave.service, file_info: {mode: 0644}}
+  - {src: contrib/package/short-lived.sh, dst: /usr/lib/muster/short-lived, file_info: {mode: 0755}}
   - {src: contrib/package/ping.conf, dst: /usr/lib/sysctl.d/50-muster.conf, file_info: {mode: 0644}}
   # Only the group muster may read it, because it may hold keys. postinstall.sh creates the group.
   - {dst: /etc/muster.d, type: dir, file_info: {mode: 0750}}
@@ -35,6 +39,7 @@ contents:
   - {src: contrib/package/service.json, dst: /usr/share/muster/service.json, file_info: {mode: 0644}}
   - {src: contrib/schema/muster.schema.json, dst: /usr/share/muster/muster.schema.json, file_info: {mode: 0644}}
   # Listed because rpm only removes directories that the package owns.
+  - {dst: /usr/lib/muster, type: dir, file_info: {mode: 0755}}
   - {dst: /usr/share/muster, type: dir, file_info: {mode: 0755}}
   - {src: LICENSE, dst: /usr/share/doc/muster/copyright, file_info: {mode: 0644}}
   - {src: "${OUT}/doc", dst: /usr/share/doc/muster, type: tree, expand: true}

@@ -6,5 +6,7 @@ case "$1" in remove | 0) ;; *) exit 0 ;; esac
 muster resolver undo || true # it prints the remaining manual steps
 if [ -d /run/systemd/system ]; then
   systemctl -q --no-reload --runtime disable muster-dns.socket # postinstall.sh may have enabled it
+  systemctl disable --now muster-enroll.service
+  systemctl stop muster-drain.service muster-leave.service
   systemctl disable --now muster-dns.socket muster.service muster-containers.service
 fi

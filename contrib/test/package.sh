@@ -95,7 +95,8 @@ muster validate /usr/share/muster/service.json /etc/muster.d >/dev/null || fail 
 [ ! -w /proc/sys/net/ipv4/ping_group_range ] || [ "$(cut -f2 /proc/sys/net/ipv4/ping_group_range)" = 2147483647 ] || fail 'ping is not allowed'
 
 step 'units'
-warnings=$(systemd-analyze verify muster.service muster-retry.service muster-dns.socket muster-containers.service 2>&1) || fail "systemd-analyze: $warnings"
+warnings=$(systemd-analyze verify muster.service muster-retry.service muster-dns.socket muster-containers.service \
+  muster-enroll.service muster-drain.service muster-leave.service 2>&1) || fail "systemd-analyze: $warnings"
 [ -z "$warnings" ] || fail "systemd-analyze: $warnings"
 systemd-analyze security --offline=true --threshold=20 muster.service >"$tmp/security" || fail "$(tail -n 1 "$tmp/security")"
 tail -n 1 "$tmp/security"

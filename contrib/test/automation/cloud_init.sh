@@ -1,5 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # uses site.sh
-# cloud-init enrolls a host that boots before the servers are up. The host then shuts down and returns, and is created again.
+# cloud-init enrolls a host that boots before the servers are up. The host then shuts down and returns, also after it
+# was revoked for its absence, and is created again.
 
 create_cloud1() {
   power_on cloud1 automation --ip "${address[cloud1]}" --mac-address 02:00:00:00:00:31 \
@@ -9,12 +10,20 @@ create_cloud1() {
 # cloud1_serves waits for cloud-init, and starts the service.
 cloud1_serves() {
   await_match 180 'cloud-init ends' '*status: done*DataSourceNoCloud*' on cloud1 cloud-init status --long
-  on cloud1 test ! -e /root/muster-invitation || fail 'the invitation is still there'
-  is active on cloud1 systemctl is-active muster-leave
+  await 180 'the host has enrolled' on cloud1 systemctl -q is-active muster-enroll
+  is 'active active' on cloud1 systemctl is-active muster-drain muster-leave
 
   on cloud1 systemctl enable -q --now /tests/automation/web.service
   is "${address[web1]} ${address[cloud1]}" lookup server1 web
+  is "${address[server1]}" resolve_at_cloud1 server1.node.consul
 }
+
+resolve_at_cloud1() { on cloud1 getent ahostsv4 "$1" | awk '$2 == "STREAM" {print $1}'; }
+enrolment_log() { on cloud1 journalctl -u muster-enroll; }
+cloud1_is_revoked() { on server2 muster host list | has '^cloud1 .*revoked'; }
+
+# invite_cloud1 FLAG...: gives the running host another invitation.
+invite_cloud1() { on server2 muster invite create -service web "$@" | podman exec -i cloud1 sh -c 'cat >/etc/muster-invitation'; }
 
 # shut_down_cloud1 SECONDS: fails unless the host powers off in that time. That ends a container, as if by SIGINT.
 shut_down_cloud1() {
@@ -40,8 +49,9 @@ echo 'config: disabled' >"$tmp/seed/network-config"
 for host in server1 server2 server3; do on $host systemctl stop muster; done
 address+=([cloud1]=10.77.0.31)
 create_cloud1
-await_match 180 'enroll keeps trying' '*Trying again*' on cloud1 cat /var/log/cloud-init-output.log
-is 'root 600' on cloud1 stat -c '%U %a' /root/muster-invitation
+await_match 180 'enroll keeps trying' '*Trying again*' enrolment_log
+is 'root 600' on cloud1 stat -c '%U %a' /etc/muster-invitation
+is 'muster 750' on cloud1 stat -c '%G %a' /etc/muster.d
 on cloud1 ps -eww -o args >>"$evidence/cloud1"
 
 for host in server1 server2 server3; do on $host systemctl start --no-block muster; done
@@ -88,6 +98,29 @@ create_cloud1
 # A reboot ends a container, as if by SIGHUP.
 await_match 180 'cloud-init reboots' 'exited 129' podman inspect -f '{{.State.Status}} {{.State.ExitCode}}' cloud1
 podman start cloud1 >/dev/null
-await_match 180 'enroll waits for the name' '*Trying again*keeps its name*' on cloud1 cat /var/log/cloud-init-output.log
+await_match 180 'enroll waits for the name' '*Trying again*keeps its name*' enrolment_log
 on server2 muster host revoke cloud1 </dev/null # as the leader does after 30 minutes
 cloud1_serves
+
+step 'a boot with an expired invitation harms nothing'
+certificate=$(on cloud1 cat /var/lib/muster/tls/agent.pem)
+invite_cloud1 -ttl 1s
+shut_down_cloud1 60
+podman start cloud1 >/dev/null
+cloud1_serves
+[ "$certificate" = "$(on cloud1 cat /var/lib/muster/tls/agent.pem)" ] || fail 'the host has enrolled again'
+
+step 'the host is stopped until it is revoked, and returns while no server answers'
+invite_cloud1 -node cloud1 -revoke-after 20s
+on cloud1 muster enroll -invitation-file /etc/muster-invitation
+invite_cloud1 -revoke-after 30m
+shut_down_cloud1 60
+await 180 'the leader revokes the host' cloud1_is_revoked
+
+for host in server1 server2 server3; do on $host systemctl stop muster; done
+podman start cloud1 >/dev/null
+await 120 'the boot does not wait for the servers' on cloud1 systemctl -q is-active multi-user.target
+await_match 180 'the first attempt fails' '*Failed to start*' on cloud1 journalctl -b -u muster-enroll
+for host in server1 server2 server3; do on $host systemctl start --no-block muster; done
+cloud1_serves
+await_match 30 'the log says so' '*revoked for its absence, and has enrolled again*' enrolment_log
