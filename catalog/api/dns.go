@@ -88,6 +88,8 @@ type ExplainedName struct {
 	// Refused lists this agent's registrations of the service that the servers refuse, and why. The catalog may be outdated
 	// for them.
 	Refused []string `json:",omitempty"`
+	// Problems says which of this host's containers are not registered under the name as their labels ask, and why.
+	Problems []string `json:",omitempty"`
 	// Outdated names each source of the instances that nobody keeps current, with its age and the reason.
 	Outdated []string `json:",omitempty"`
 	// Conflicts names the instances that claim the same exclusive tag.

@@ -73,16 +73,16 @@ func (s *Store) restoreStopped(e *edit) {
 
 // takeStopped removes and returns the maintenance that waits for some services, by their IDs.
 func (e *edit) takeStopped(services map[string]catalog.ServiceDefinition) map[string]*check {
-	waiting := map[catalog.ContainerPort]*check{}
+	waiting := map[catalog.ContainerPort][]*check{} // a port with two names has one for each
 	for id := range union(e.base.stopped, e.dirty.stopped) {
 		if c := e.stoppedCheck(id); c != nil {
-			waiting[c.container.ContainerPort] = c
+			waiting[c.container.ContainerPort] = append(waiting[c.container.ContainerPort], c)
 		}
 	}
 
 	taken := map[string]*check{}
 	for id, def := range services {
-		if c := waiting[def.Container]; c != nil {
+		for _, c := range waiting[def.Container] {
 			taken[id] = c
 			e.setStopped(c.def.ID, nil)
 		}
@@ -144,8 +144,30 @@ func (e *edit) endStopped(id string) bool {
 		return false
 	}
 
-	e.setStopped(id, nil)
+	for other := range union(e.base.stopped, e.dirty.stopped) {
+		if o := e.stoppedCheck(other); o != nil && o.container.ContainerPort == c.container.ContainerPort {
+			e.setStopped(other, nil)
+		}
+	}
 	return true
+}
+
+// atSamePort returns the ID of a service, and those of the others that are the same port of the same container. They
+// share their maintenance, or a drained container would still get the callers of its other name. An ID that belongs to
+// no container stands alone.
+func (e *edit) atSamePort(serviceID string) []string {
+	ids := []string{serviceID}
+	port := maintainedOf(e.service(serviceID)).ContainerPort
+	if port.ID == "" {
+		return ids
+	}
+
+	for id, v := range e.base.services {
+		if id != serviceID && v.def.Container == port {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // dropStopped ends the maintenance of the stopped containers that a function selects.

@@ -20,12 +20,14 @@ func (h *containerHost) startAgent() {
 	load(h.t, h.store, nil)
 }
 
-// run makes some containers the only ones that run. Each is written as SERVICE-ID=CONTAINER-ID.
+// run makes some containers the only ones that run. Each is written as SERVICE-ID=CONTAINER-ID, and ends with ! if it
+// has crashed.
 func (h *containerHost) run(containers []string) {
 	var services []catalog.ServiceDefinition
 	for _, c := range containers {
 		serviceID, containerID, _ := strings.Cut(c, "=")
 		def := svc(serviceID)
+		containerID, def.Crashed = strings.CutSuffix(containerID, "!")
 		def.Container = catalog.ContainerPort{ID: containerID, Port: "80/tcp"}
 		services = append(services, def)
 	}
@@ -112,6 +114,13 @@ func TestMaintenanceOfContainers(t *testing.T) {
 		{"it goes with the container", "run a=1, maintain, stop, remove 1, restart-agent, stop", ""},
 		{"but not with another", "run a=1, maintain, stop, remove 2", "a (stopped)"},
 		{"a drain ends with the run", "run a=1, drain, stop, run a=1", ""},
+		{"also if its service stays after a crash", "run a=1, drain, run a=1!, run a=1", ""},
+		{"maintenance outlasts a crash", "run a=1, maintain, run a=1!, run a=1", "a"},
+		{"both names of a port share it", "run a=1 b=1 c=2, maintain", "a, b"},
+		{"and a drain", "run a=1 b=1 c=2, drain", "a, b"},
+		{"and its end", "run a=1 b=1, maintain, stop, run a=1 b=1, end, stop, run a=1 b=1", ""},
+		{"also while the container is stopped", "run a=1 b=1, maintain, stop, end, run a=1 b=1", ""},
+		{"a name that an upgrade adds gets it too", "run a=1, maintain, restart-agent, run a=1 b=1", "a, b"},
 		{"that of an old release is kept", "old-release, restart-agent, run a=1, stop, restart-agent, run a=1", "a"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -19,6 +19,14 @@ type Status struct {
 	Services int       // number of copied instances
 	// PrivatePorts names the ports of containers that are not registered, because they are published only on loopback.
 	PrivatePorts string
+	// Notes say what is not registered as it was asked for. They must not be modified.
+	Notes []Note
+}
+
+// Note describes a problem of one thing that a source registers, such as a container.
+type Note struct {
+	Services []string // the names that it concerns
+	Text     string
 }
 
 // A Handle is a source's connection to its agent. It is safe for concurrent use.
@@ -58,6 +66,13 @@ func (h *Handle) SetPrivatePorts(ports string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.status.PrivatePorts = ports
+}
+
+// SetNotes sets that field of the status.
+func (h *Handle) SetNotes(notes []Note) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.status.Notes = notes
 }
 
 // Show starts a new status, which is not in sync yet. The name may be set later.

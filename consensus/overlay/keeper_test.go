@@ -221,6 +221,8 @@ func (a *agent) do(verb, arg string) {
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db"}}
 	case "tags":
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}}}
+	case "guards":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Guard: &catalog.Guard{WhenAllCritical: catalog.AnswerAll}}}
 	case "renames":
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db2", Tags: []string{"primary"}}}
 	case "listens":
@@ -290,6 +292,8 @@ func TestKeeper(t *testing.T) {
 		"only stale copies leave the former row out":   "1s; a stale; b listens; 1ms; b commits; 1m; a answers ACDE; bcde answers ABCDE",
 		"an ID returns without its tag or port":        "1s; a stale; bc deregisters; bc commits; 1s; b untags; c listens; bc commits; 1s; a answers AbDE",
 		"a deregistration is not maintenance":          "abcde stale; a deregisters; 1s; ab explains deregistration; a listens; 1s; ab explains deregistration; a tags; a maintenance; 1s; ab explains maintenance",
+		"no former guard keeps a crashed container":    "a guards; a commits; abcde stale; a untags; a fails; 1s; ab explains deregistration",
+		"which only counts as failed after its commit": "a guards; a commits; 1s; a untags; a fails; 1ms; a commits; 1m; a quiet",
 		"and of their end":                             "a stale; b fails; b commits; 1s; b passes; b commits; 1s; a answers ABCDE",
 		"one stale agent asks for all":                 "abcde stale; 1s; a counts 1; 1m; a counts 1",
 		"and goes on while the others return":          "a stale; 1s; b stale; 1s; a current; 4s; b quiet; b current; 2s; abcde quiet",

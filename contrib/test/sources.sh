@@ -9,6 +9,10 @@
 setup "$@"
 . "$repo/contrib/test/lib/engines.sh"
 if [ -z "${ENGINE:-}" ]; then
+  require prometheus:prometheus python3:python3
+  COMPOSE=$(conda_program docker-compose) || fail 'docker-compose is missing and micromamba cannot install it'
+  export COMPOSE
+
   on_both_engines "$script"
   await_engines
   ENGINES=${ENGINES:-docker podman podman5} on_both_engines contrib/test/containers/services.sh

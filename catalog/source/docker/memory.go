@@ -21,7 +21,7 @@ const (
 	maxUnconfirmed = time.Minute
 )
 
-// Recalled is a container that was running when the agent last knew. Its field names, and those of [Container], are
+// Recalled is a container that was running, or had crashed, when the agent last knew. Its field names, and those of [Container], are
 // stored as JSON keys.
 type Recalled struct {
 	Container *Container
@@ -164,7 +164,7 @@ func (c *Container) withoutSecrets(metaVariables []string) *Container {
 	return &kept
 }
 
-// dropUnpublished removes the meta and the health check's output from the copy of a container that has no service. The
+// dropUnpublished removes the meta, the definitions and the health check's output from the copy of a container that has no service. The
 // catalog does not get them, so they may be secret.
 func (c *Container) dropUnpublished() {
 	for _, s := range c.settings() {
@@ -172,6 +172,11 @@ func (c *Container) dropUnpublished() {
 			delete(c.Config.Labels, s.name)
 			c.Config.Env = slices.DeleteFunc(c.Config.Env, func(v string) bool { return strings.HasPrefix(v, s.name+"=") })
 		}
+	}
+
+	// Without the label, a container whose definition is refused would be registered after a restart.
+	for _, d := range c.definitions() {
+		c.Config.Labels[d.label] = "withheld"
 	}
 
 	if h := c.State.Health; h != nil {

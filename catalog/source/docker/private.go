@@ -14,8 +14,8 @@ import (
 
 // isPrivate reports whether a port must not become a service, because only this host can reach it and nobody has asked
 // for one. A check's label is no such request, because images and shared templates bring those along.
-func (r *Rules) isPrivate(p port, w labels) bool {
-	requested := w.values["name"] != "" || w.values["tags"] != ""
+func (r *Rules) isPrivate(p port, w labels, d *definition) bool {
+	requested := w.values["name"] != "" || w.values["tags"] != "" || (d != nil && len(d.Tags) > 0)
 	return !requested && onlyHostReaches(p.address, r.Address)
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Proxy returns a read-only handler for clients that may not open the engine's socket, which grants root access. It
 // serves GET requests for the container list, for one container and for events. Responses contain only what services
-// are derived from: all environment variables and labels without the SERVICE_ prefix are removed.
+// are derived from: all environment variables and labels are removed, except those that describe services.
 func Proxy(e *Engine, log *slog.Logger) http.Handler {
 	d := proxy{e, log}
 	mux := http.NewServeMux()

@@ -19,6 +19,8 @@ type virtualPodman struct {
 	containers map[string]any  // responses to inspections, by ID
 	hung       map[string]bool // IDs whose inspections never end; "json" stands for the listing
 	waiting    int             // requests that hang now
+
+	posesAsDocker bool
 }
 
 func newVirtualPodman() *virtualPodman {
@@ -79,7 +81,9 @@ func (p *virtualPodman) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	w := httptest.NewRecorder()
-	w.Header().Set("Server", "Libpod/5.8.2 (linux)")
+	if !p.posesAsDocker {
+		w.Header().Set("Server", "Libpod/5.8.2 (linux)")
+	}
 	if body == nil {
 		w.WriteHeader(http.StatusNotFound)
 	}

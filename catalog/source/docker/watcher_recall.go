@@ -18,6 +18,11 @@ func (w *Watcher) resume() {
 	}
 
 	for _, r := range w.Recalled {
+		if r.Container.Crashed {
+			w.setCrash(w.entry(r.Container.ID), r.Container)
+			continue
+		}
+
 		w.applyInspection(r.Container, time.Time{}) // older than any answer of the engine
 
 		e := w.entry(r.Container.ID)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -41,6 +42,12 @@ func (f *follower) Changed(all map[string]*Container, name string, current bool)
 	for id, c := range all {
 		if h := c.State.Health; h != nil {
 			id += "=" + h.Status
+		}
+		if c.Crashed {
+			id += "!"
+		}
+		if code := c.State.ExitCode; code != nil {
+			id += strconv.Itoa(*code)
 		}
 		ids = append(ids, id)
 	}

@@ -11,14 +11,15 @@ make_tmp
 use_engine
 capture engine load -i "$archive"
 
+exec </dev/null # Compose would read a terminal
 guide=$repo/contrib/docs/integrate/containers.md
 mkdir "$tmp/secure"
 block_with "$guide" yaml MUSTER_INVITATION >"$tmp/secure/compose.yaml"
-compose() { (cd "$tmp/secure" && DOCKER_HOST=unix://$tmp/engine.sock "${in_netns[@]}" "$compose_program" --progress quiet "$@" </dev/null); }
+compose() { (cd "$tmp/secure" && DOCKER_HOST=unix://$tmp/engine.sock "${in_netns[@]}" "$compose_program" --progress quiet "$@"); }
 # follow TEXT: runs the guide's block with that text. $invitation is what the reader pastes.
 follow() {
   local commands
-  commands=$(block_with "$guide" sh "$1" | sed "s/^docker compose /compose /; s|PASTE|${invitation:-}|")
+  commands=$(block_with "$guide" sh "$1" | sed "s/docker compose /compose /; s|PASTE|${invitation:-}|")
   (cd "$tmp/secure" && eval "$commands")
 }
 in_server() { compose exec -T "$1" muster "${@:2}"; }
@@ -74,6 +75,18 @@ for name in moved pod; do
 done
 engine stop moved pod >/dev/null
 engine rm moved pod >/dev/null
+
+step 'a container reads a key'
+capture in_server server1 kv put shop/color blue
+follow 'acl policy create' >/dev/null
+is blue follow '/v1/kv/shop/color'
+
+step 'a backup, and its restore'
+follow 'snapshot save'
+is 600 stat -c %a "$tmp/secure/backup.snap"
+capture in_server server1 kv put color red
+follow 'snapshot restore'
+is blue in_server server1 kv get color
 
 step 'new containers keep the data'
 compose down

@@ -163,6 +163,9 @@ is $client lookup later
 is "$before" created
 remove shop dies later
 
+. "$repo/contrib/test/containers/crashes.sh"
+. "$repo/contrib/test/containers/labels.sh"
+
 if [ "$ENGINE" = podman ]; then
   step 'a pod as Quadlet starts it'
   capture podman pod create --name systemd-shop --infra-name systemd-shop-infra -p 8083:80

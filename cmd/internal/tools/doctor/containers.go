@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"muster/catalog/api"
+	"muster/cmd/internal/terminal"
 )
 
 // watchedEngines says, by the name of the engine that an agent watches, which containers it therefore misses.
@@ -12,11 +13,14 @@ var watchedEngines = map[string]string{
 	"podman": "the agent watches Podman, by default only root's containers. Rootless containers and Docker's are not registered",
 }
 
-// evaluateEngine says which engine an agent watches, and which ports it leaves out.
+// evaluateEngine says which engine an agent watches, and which ports and labels it leaves out.
 func evaluateEngine(s api.AgentSource) []Finding {
 	var found []Finding
 	if text, known := watchedEngines[s.Name]; known {
 		found = ok("%s", text)
+	}
+	for _, problem := range s.Problems {
+		found = append(found, warn("correct the container's labels, and create it again: see reference/sources.md#labels", "%s", terminal.OneLine(problem))...)
 	}
 	if s.PrivatePorts == "" {
 		return found

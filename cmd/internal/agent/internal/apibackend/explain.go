@@ -87,6 +87,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 	}
 	out.HiddenBy = s.Written.HiddenBy
 	explainCopies(x.Sources.External.Copies(x.Node.State.Snapshot()), x.Node.Config().Datacenter, s, &out)
+	out.Problems = x.Sources.problemsOf(s.Service)
 	for _, r := range x.Syncer.Refusals() {
 		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
 			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))

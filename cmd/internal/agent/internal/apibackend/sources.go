@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/catalog/source"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -53,7 +54,7 @@ func (src *Sources) List() (out []api.AgentSource) {
 	for _, s := range all {
 		out = append(out, api.AgentSource{
 			Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services,
-			PrivatePorts: s.PrivatePorts,
+			PrivatePorts: s.PrivatePorts, Problems: convert.Each(s.Notes, func(n source.Note) string { return n.Text }),
 		})
 	}
 	return out
@@ -74,6 +75,19 @@ func explainCopies(copies []source.Copy, datacenter string, s *resolve.Step, out
 			}
 		}
 	}
+}
+
+// problemsOf returns what the sources of this agent have to say about a service, which may be empty.
+func (src *Sources) problemsOf(service string) (problems []string) {
+	concerns := func(name string) bool { return name != "" && catalog.EqualFold(name, service) }
+	for _, s := range src.External.Statuses() {
+		for _, note := range s.Notes {
+			if slices.ContainsFunc(note.Services, concerns) {
+				problems = append(problems, note.Text)
+			}
+		}
+	}
+	return problems
 }
 
 // own returns the sources that this agent runs, with their sync state.
