@@ -12,10 +12,10 @@ scrape_configs:
     static_configs: [{targets: ["$server:8500"]}]
 YML
 spawn prometheus "${in_netns[@]}" prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.path="$tmp/tsdb" \
-  --web.listen-address=$server:9090
+  --web.listen-address="$server:9090"
 prometheus=$!
 down() {
-  "${in_netns[@]}" curl -sSf $server:9090/api/v1/alerts |
+  "${in_netns[@]}" curl -sSf "$server:9090/api/v1/alerts" |
     jq -r '.data.alerts[] | select(.state == "firing" and .labels.alertname == "MusterServiceDown").labels.service'
 }
 registered() { at_server catalog services | grep -vx consul || true; }
@@ -25,7 +25,7 @@ mkdir "$tmp/fragile"
 run fragile --restart unless-stopped -p 8090:80 -v "$tmp/fragile:/state" \
   -l muster.service='{"name": "fragile", "check": {"http": "/"}, "guard": {"when_all_critical": "last_passing"}}' \
   nginx sh -c 'test -e /state/broken && exit 3; exec httpd -f -p 80'
-is $client lookup fragile
+is "$client" lookup fragile
 
 touch "$tmp/fragile/broken"
 kill -9 "$(pid fragile)"
@@ -49,12 +49,12 @@ is '' registered
 
 rm "$tmp/fragile/broken"
 engine start fragile >/dev/null
-is $client lookup fragile
+is "$client" lookup fragile
 engine kill fragile >/dev/null
 is '' registered
 
 run job -p 8091:80 -l SERVICE_NAME=job nginx
-is $client lookup job
+is "$client" lookup job
 kill -9 "$(pid job)"
 is '' registered
 remove fragile job

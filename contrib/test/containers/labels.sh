@@ -17,7 +17,7 @@ remove two unclear
 
 step 'a wrong label of a check is named'
 run typo -p 8093:80 -l SERVICE_NAME=typo -l SERVICE_CHECK_PATH=/ nginx
-is $client lookup typo
+is "$client" lookup typo
 await_match 30 'why names it' '*SERVICE_CHECK_PATH*' at_client why typo
 await_match 30 'so does doctor' '*warn container typo*SERVICE_CHECK_PATH*' findings
 has SERVICE_CHECK_PATH "$tmp/web1.log" || fail 'the log does not name it'
@@ -53,7 +53,7 @@ YML
 compose() { DOCKER_HOST=unix://$tmp/engine.sock "${in_netns[@]}" "$COMPOSE" --progress quiet -f "$tmp/deployment/compose.yaml" "$@" </dev/null; }
 VERSION=1 compose up -d
 
-spawn other "${in_netns[@]}" busybox httpd -f -p $server:8096 -h "$tmp/web-image"
+spawn other "${in_netns[@]}" busybox httpd -f -p "$server:8096" -h "$tmp/web-image"
 capture at_server services register -name web -port 8096
 is "$server $client" lookup web
 
@@ -72,7 +72,7 @@ for version in 2 3; do (export VERSION=$version && eval "$recipe"); done
 is "$server $client" lookup web
 
 rm "$tmp/calling"
-wait $caller
+wait "$caller"
 echo "$(grep -c shop "$tmp/caller.log") requests were answered"
 has_no lost "$tmp/caller.log" || fail "$(grep -c lost "$tmp/caller.log") requests were lost"
 VERSION=3 compose down
