@@ -34,7 +34,8 @@ func (h Host) ForeignCAs(ctx context.Context, servers []string) []string {
 	var work sync.WaitGroup
 	for i, addr := range servers {
 		work.Go(func() {
-			if other, is := errors.AsType[*otherClusterError](h.greet(ctx, addr)); is {
+			_, err := greet(ctx, h.Dial, fingerprints(h.CAs), addr)
+			if other, is := errors.AsType[*otherClusterError](err); is {
 				found[i] = other.ca
 			}
 		})
@@ -43,20 +44,19 @@ func (h Host) ForeignCAs(ctx context.Context, servers []string) []string {
 	return found
 }
 
-// greet makes a server prove its cluster, with a request that changes nothing.
-func (h Host) greet(ctx context.Context, addr string) error {
+// greet makes a server prove that it has one of the CAs, with a request that changes nothing.
+func greet(ctx context.Context, dial Dial, cas []string, addr string) (reply, error) {
 	key, _, err := certs.NewKey()
 	if err != nil {
-		return err
+		return reply{}, err
 	}
 	own, err := selfSigned(key)
 	if err != nil {
-		return err
+		return reply{}, err
 	}
 
-	c := client{dial: h.Dial, cas: fingerprints(h.CAs), own: own, anyClock: true, anyName: true}
-	_, err = c.ask(ctx, addr, request{Describe: true})
-	return err
+	c := client{dial: dial, cas: cas, own: own, anyClock: true, anyName: true}
+	return c.ask(ctx, addr, request{Describe: true})
 }
 
 // InvitedElsewhere reports whether a ticket is known to come from another cluster than the host's.

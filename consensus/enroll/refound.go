@@ -153,13 +153,21 @@ func (r *Recovery) retire() error {
 			changes = append(changes, &command.ChangeEnrolment{RevokeHost: h.Node})
 		}
 	}
+	for _, n := range serverNodes(snap) {
+		changes = append(changes, &command.Deregister{Node: n.Name})
+	}
+	return r.apply(changes...)
+}
+
+// serverNodes returns the nodes of the cluster's own servers.
+func serverNodes(snap *state.Snapshot) (servers []*catalog.Node) {
 	nodes, _ := snap.Nodes()
 	for _, n := range nodes {
 		if snap.Instance(n.Name, catalog.ServersService) != nil && !n.Copied() {
-			changes = append(changes, &command.Deregister{Node: n.Name})
+			servers = append(servers, n)
 		}
 	}
-	return r.apply(changes...)
+	return servers
 }
 
 // manages reports whether a secret is that of a management token that does not expire.

@@ -34,7 +34,8 @@ func (s *commandSet) initCommand() *cli.Command {
 			&cli.StringFlag{Name: "domain", Usage: "`NAME` of the cluster's DNS zone, which all hosts inherit", DefaultText: "consul, or that of an earlier run"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "the invitations name this server as `HOST[:PORT]`, such as a container's DNS name", DefaultText: "its IP address"},
 			&cli.BoolFlag{Name: "in-place", Usage: "add encryption and ACLs to this server's running cluster, and keep its data. This is step 1 of 3; enroll -step does the others"},
-			&cli.StringFlag{Name: "snapshot", Usage: "after all servers are lost, rebuild the cluster from the snapshot in `FILE`, with its CA, hosts and tokens"},
+			&cli.StringFlag{Name: "snapshot", Usage: "after all servers are lost, rebuild the cluster from the snapshot in `FILE`, " +
+				"with its CA, hosts and tokens. If the cluster still runs, make a separate copy of it"},
 			&cli.StringFlag{Name: "gossip-key-file", Usage: "with -snapshot: a surviving host's gossip/keyring.json, or a `FILE` with the key"},
 			&cli.StringSliceFlag{Name: "revoke", Usage: "with -snapshot: do not admit the host `NODE` again (repeatable)"},
 		),
@@ -49,6 +50,7 @@ type origin struct {
 	cluster    enroll.Cluster // without Join
 	result     string         // a format for node, role and datacenter
 	invitation string         // its ID, if one starts the datacenter
+	isCopy     bool           // of a cluster that still runs
 }
 
 // newCluster returns the origin of a cluster that has nothing yet.
@@ -161,6 +163,7 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	s.warnOfContainerAddress(c, h)
 	return s.finish(c, h, outcome{
 		Changed: true, ServerInvitation: f.Servers.Text(), ClientInvitation: f.Clients.Text(), ManagementTokenFile: filepath.Join(h.conf.Name(), console.ManagementTokenFile),
+		SeparateCopy: from.isCopy,
 	}, from.result)
 }
 

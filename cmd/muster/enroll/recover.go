@@ -45,9 +45,20 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 			return fmt.Errorf("%s: %w", earlier.Name(), err)
 		}
 	}
-	if from.cluster.GossipKeys, err = h.survivingKeys(c.String("gossip-key-file")); err != nil {
+
+	running, err := r.RunningServers(c.Context, s.dial)
+	if err != nil {
 		return err
 	}
+	if len(running) > 0 {
+		err = copyCluster(c, h, r, from, running)
+	} else {
+		err = s.replaceCluster(c, h, from)
+	}
+	if err != nil {
+		return err
+	}
+
 	if err := s.reviewHosts(c, h, r); err != nil {
 		return err
 	}
@@ -55,9 +66,33 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 		return r.Found(i, node, key, addr, h.managementToken())
 	}
 	from.file, from.cluster.Datacenter = enroll.SeedFile, r.Meta.Datacenter
-	from.result = "%s is the first %s of %s again. Its former servers and invitations are revoked.\n" +
-		"Clients that know this address return by themselves. For all others, run `" + s.Sudo() + s.Name + " join " + h.before.AdvertiseAddr.String() + "` on one of them."
 	return nil
+}
+
+// replaceCluster gives an origin the gossip keys of the lost cluster, so that its clients can return.
+func (s *commandSet) replaceCluster(c *cli.Context, h *host, from *origin) (err error) {
+	join := fmt.Sprintf("%s%s join %s", s.Sudo(), s.Name, h.before.AdvertiseAddr)
+	from.result = "%s is the first %s of %s again. Its former servers and invitations are revoked.\n" +
+		"Clients that know this address return by themselves. For all others, run `" + join + "` on one of them."
+
+	from.cluster.GossipKeys, err = h.survivingKeys(c.String("gossip-key-file"))
+	return err
+}
+
+// copyCluster lets an origin keep its new gossip key, which separates it from the original's running servers.
+func copyCluster(c *cli.Context, h *host, r *enroll.Recovery, from *origin, running []string) error {
+	if file := c.String("gossip-key-file"); file != "" { // a rehearsal should find out that the saved key is unusable
+		if _, err := h.survivingKeys(file); err != nil {
+			return err
+		}
+	}
+
+	fmt.Fprintf(h.out, "The snapshot's cluster still runs at %s, so this host gets a separate copy of it.\n", strings.Join(running, ", "))
+	from.isCopy = true
+	from.result = "%s is the first %s of a copy of %s. The copy has a new gossip key, so the original's hosts cannot join it.\n" +
+		"To replace the original instead, stop its servers and this agent, empty this host's data directory, " +
+		"and repeat this command with -gossip-key-file."
+	return r.ForgetLinkedServers()
 }
 
 // survivingKeys returns the gossip keys in a file. Without one, it takes those that are left on this host.

@@ -1,0 +1,103 @@
+package enroll
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/archive"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+	"muster/catalog/state"
+)
+
+// recovery opens a snapshot of the cluster as it is now.
+func (c *cluster) recovery() *Recovery {
+	var file bytes.Buffer
+	must(archive.Write(&file, c.state.Snapshot(), archive.About{Datacenter: "dc1", Created: time.Now()}))
+	return must(OpenRecovery(&file))
+}
+
+func TestRunningServers(t *testing.T) {
+	// What may be at the address of one of the snapshot's servers.
+	nobody := func(*cluster, string) {}
+	leaderless := func(c *cluster, addr string) { c.addFollower(addr, follower{}) }
+	led := func(c *cluster, addr string) { c.addFollower(addr, follower{leader: serverAddr}) }
+	stranger := func(c *cluster, addr string) {
+		other := c.sibling("dc1", addr)
+		key, keyPEM := newKey()
+		other.start(must(other.issuer.Found("s1", key, addr)), key, keyPEM)
+	}
+
+	type servers []func(*cluster, string)
+	for _, test := range []struct {
+		name    string
+		servers servers
+		want    []string
+	}{
+		{"all servers are lost", servers{nobody, nobody, nobody}, nil},
+		{"all servers run", servers{led, led, led}, []string{"10.0.1.0:8300", "10.0.1.1:8300", "10.0.1.2:8300"}},
+		{"most servers are holding an election", servers{leaderless, nobody, leaderless}, []string{"10.0.1.0:8300", "10.0.1.2:8300"}},
+		{"most servers have been replaced", servers{nobody, led, nobody}, []string{"10.0.1.1:8300"}},
+		{"one server has survived", servers{leaderless, nobody, nobody}, nil},
+		{"half of the servers have survived", servers{leaderless, nobody}, nil},
+		{"another cluster has the address", servers{stranger}, nil},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				for i, start := range test.servers {
+					ip := fmt.Sprint("10.0.1.", i)
+					c.listServer(ip)
+					start(c, ip+":8300")
+				}
+
+				if got := must(c.recovery().RunningServers(t.Context(), c.dial)); !slices.Equal(got, test.want) {
+					t.Errorf("the running servers are %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
+}
+
+func TestALeaderThatHasJustLostItsQuorumDoesNotCountAsRunning(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		for _, ip := range []string{"10.0.0.1", "10.0.1.2", "10.0.1.3"} {
+			c.listServer(ip)
+		}
+		time.AfterFunc(4*time.Second, func() { c.follower.Store(true) })
+
+		if got := must(c.recovery().RunningServers(t.Context(), c.dial)); got != nil {
+			t.Errorf("the running servers are %q, want none", got)
+		}
+	})
+}
+
+// listServer puts a server into the catalog, as the leader does.
+func (c *cluster) listServer(ip string) {
+	c.apply(&command.Register{
+		Node:     catalog.Node{Name: "at-" + ip, Address: ip},
+		Instance: &catalog.Instance{ID: catalog.ServersService, Name: catalog.ServersService, Port: 8300},
+	})
+}
+
+func TestACopyHasNoAddressesOfLinkedDatacenters(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		ca := must(NewAuthority()).Cert
+		c.apply(&command.ChangeEnrolment{
+			SetLink: &enrolment.Link{Datacenter: "dc2", Version: 1, CAs: []string{ca}, Gossip: []string{"10.0.2.1:8302"}},
+		})
+
+		r := c.recovery()
+		c.check(r.ForgetLinkedServers())
+		key, _ := newKey()
+		seed := state.New()
+		c.check(seed.Restore(bytes.NewReader(must(r.Found(c.issuer, "copy", key, serverAddr, "")).File)))
+
+		if link := seed.Snapshot().Trust().Link("dc2"); !link.Active() || len(link.Gossip) > 0 {
+			t.Errorf("the copy's link is %+v, want one that is active and has no addresses", link)
+		}
+	})
+}
