@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -26,9 +27,9 @@ func FloodJoin(ctx context.Context, lan, wan *gossip.Pool, nodeID string, log *s
 		lanChanged, wanChanged := lan.Changed(), wan.Changed() // before the read, so that no change is missed
 		var retry <-chan time.Time
 		if missing := missingFromWAN(lan.Servers(), wan.Members(), nodeID); len(missing) > 0 {
-			_, err := wan.Join(ctx, missing)
+			_, err := wan.JoinMembers(ctx, missing)
 			if err != nil && ctx.Err() == nil && !failing {
-				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", missing, "error", err)
+				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", addressesOf(missing), "error", err)
 			}
 			failing = err != nil
 			retry = time.After(backoff.Next())
@@ -45,18 +46,34 @@ func FloodJoin(ctx context.Context, lan, wan *gossip.Pool, nodeID string, log *s
 	}
 }
 
-// missingFromWAN returns the WAN addresses of the servers that are alive in the LAN pool but not in the WAN pool.
-func missingFromWAN(lan, wan []gossip.Member, self string) []string {
+// missingFromWAN returns the servers that are alive in the LAN pool but not in the WAN pool, with their WAN addresses.
+func missingFromWAN(lan, wan []gossip.Member, self string) []gossip.Member {
 	met := map[string]bool{} // by node ID
 	for _, m := range wan {
 		// A server that is leaving the WAN pool is about to leave the LAN pool too.
 		met[m.ID] = met[m.ID] || m.Status == gossip.Leaving || m.Status == gossip.Alive && !m.Remembered
 	}
-	var out []string
+
+	var out []gossip.Member
 	for _, m := range lan {
-		if at := m.Tags[TagWAN]; at != "" && m.ID != self && m.Server && m.Status == gossip.Alive && !m.Remembered && !met[m.ID] {
-			out = append(out, at)
+		if m.ID == self || !m.Server || m.Status != gossip.Alive || m.Remembered || met[m.ID] {
+			continue
 		}
+
+		at, err := netip.ParseAddrPort(m.Tags[TagWAN])
+		if err != nil {
+			continue // the tag is absent, so it takes no part
+		}
+		m.Addr = at.Addr()
+		m.Port = at.Port()
+		out = append(out, m)
 	}
 	return out
+}
+
+func addressesOf(members []gossip.Member) (addrs []string) {
+	for _, m := range members {
+		addrs = append(addrs, netip.AddrPortFrom(m.Addr, m.Port).String())
+	}
+	return addrs
 }

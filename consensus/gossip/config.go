@@ -62,6 +62,10 @@ type Config struct {
 	LeftTimeout      time.Duration // how long a member that left is kept; 0 means 24 h
 	Timing           Timing
 
+	// RetryJoin says that this agent has addresses for [Pool.JoinForever], and Enrolled that it has got its cluster from
+	// init or enroll. Both decide which strangers it may meet; see addressee.go.
+	RetryJoin, Enrolled bool
+
 	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] may then end if it finds only this
 	// agent. It may be nil.
 	HasLeader func() bool

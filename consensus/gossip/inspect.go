@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"muster/catalog/admission"
 	"muster/metrics"
 )
@@ -47,7 +49,8 @@ var (
 
 // inspector is a Transport that reports incoming traffic with a wrong key or an invalid format. memberlist has no
 // callback for either. memberlist checks everything again before it accepts it. The inspector also keeps senders
-// without the key from taking much memory; see gatedConn.
+// without the key from taking much memory; see gatedConn. Before all that, it removes the label, and drops what is meant
+// for another cluster.
 type inspector struct {
 	Transport
 	keys        *keyring // nil: no encryption
@@ -57,6 +60,8 @@ type inspector struct {
 	packets     chan *Packet
 	streams     chan net.Conn
 	heard       *atomic.Pointer[time.Time] // receives the time of each packet
+
+	acceptsLabel func(l label, from net.Addr) bool
 
 	room          *admission.Gate // for large messages
 	streamTimeout time.Duration
@@ -75,6 +80,9 @@ func (in *inspector) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case p := <-in.Transport.PacketCh():
+			if !in.removeLabel(p) {
+				continue
+			}
 			err := in.checkPacket(p.Buf)
 			in.refused(p.From, err)
 			if errors.Is(err, errWrongKey) || errors.Is(err, errCompressed) {
@@ -86,13 +94,26 @@ func (in *inspector) run(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		case c := <-in.Transport.StreamCh():
+			unlabelled := &incomingConn{Conn: c, accepts: in.acceptsLabel}
 			select {
-			case in.streams <- &gatedConn{Conn: &inspectedConn{Conn: c, by: in}, ctx: contextOf(c), by: in}:
+			case in.streams <- &gatedConn{Conn: &inspectedConn{Conn: unlabelled, by: in}, ctx: contextOf(c), by: in}:
 			case <-ctx.Done():
 				_ = c.Close() // the pool is shutting down
 			}
 		}
 	}
+}
+
+// removeLabel takes the label off a packet, and reports whether the packet is meant for this pool.
+func (in *inspector) removeLabel(p *Packet) bool {
+	body, text, err := memberlist.RemoveLabelHeaderFromPacket(p.Buf)
+	if err != nil {
+		in.refused(p.From, err)
+		return false
+	}
+
+	p.Buf = body
+	return in.acceptsLabel(label(text), p.From)
 }
 
 // refused counts and logs the result of a check, unless it is nil.

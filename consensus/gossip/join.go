@@ -33,19 +33,43 @@ var errNoAddresses = errors.New("gossip: join: no address is known")
 //
 // An address is a host name or an IP address, with an optional port. IPv6 needs brackets before a port. The default
 // port is this pool's own. A name stands for all its addresses. This agent's own addresses are skipped.
-func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
-	list := p.running()
-	if list == nil {
+func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) { return p.join(ctx, addrs, "") }
+
+// JoinMembers is like Join, but an agent that does not know the member at its address refuses. The members may come from
+// the other pool, with their Addr and Port changed.
+func (p *Pool) JoinMembers(ctx context.Context, members []Member) (int, error) {
+	return p.joinTargets(ctx, targetsOf(members), nil)
+}
+
+// join is like Join, for the agents that accept a label.
+func (p *Pool) join(ctx context.Context, addrs []string, addressee label) (int, error) {
+	if p.running() == nil {
 		return 0, errNotRunning
 	}
 	if len(addrs) == 0 {
 		return 0, errNoAddresses
 	}
-	targets, errs := p.resolve(ctx, addrs)
-	targets = slices.DeleteFunc(targets, p.isOwnAddr)
+
+	found, errs := p.resolve(ctx, addrs)
+	var targets []target
+	for _, at := range found {
+		targets = append(targets, target{at, addressee})
+	}
+	return p.joinTargets(ctx, targets, errs)
+}
+
+// joinTargets contacts the targets, and returns how many answered. If none did, the error includes errs.
+func (p *Pool) joinTargets(ctx context.Context, targets []target, errs []error) (int, error) {
+	list := p.running()
+	if list == nil {
+		return 0, errNotRunning
+	}
+
+	targets = slices.DeleteFunc(targets, func(t target) bool { return p.isOwnAddr(t.at) })
 	if len(targets) == 0 && len(errs) == 0 {
 		return 0, fmt.Errorf("gossip: join: %w", ErrOnlySelf)
 	}
+
 	var mu sync.Mutex
 	joined := 0
 	done := make(chan struct{})
@@ -89,11 +113,13 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 
 // JoinForever calls Join with the current result of addrs until an agent answers. It waits about interval between attempts
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
-// retries after ErrNameTaken, because the holder may be this host's previous process.
+// retries after ErrNameTaken, because the holder may be this host's previous process. Unlike Join, it may refuse to join
+// strangers; see retryJoinLabel.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	began := time.Now()
 	for try := 1; ; try++ {
-		n, err := p.Join(ctx, addrs())
+		addressee := p.retryJoinLabel()
+		n, err := p.join(ctx, addrs(), addressee)
 		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
 			err = nil // a saved member or `muster join` has brought this client in
 		}
@@ -108,9 +134,15 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		if ctx.Err() != nil || errors.Is(err, errNotRunning) {
 			return err
 		}
-		if limit > 0 && try >= limit {
+
+		pause := interval/4 + wait.Jitter(interval) // the mean is the interval
+		if addressee != "" && !p.seesServer() {
+			// The label names servers from the last run. If they are gone, an attempt without it will follow in a few seconds.
+			pause = min(pause, rememberedTimeout)
+		} else if limit > 0 && try >= limit {
 			return fmt.Errorf("gave up after %d tries: %w", try, err)
 		}
+
 		level := slog.LevelWarn
 		switch {
 		case errors.Is(err, ErrOnlySelf): // normal for the first agent of a cluster
@@ -124,7 +156,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		}
 		p.log.throttled("join", level, "cannot join yet", attrs...)
 		select {
-		case <-time.After(interval/4 + wait.Jitter(interval)): // the mean is the interval
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-p.ctx.Done():
@@ -145,9 +177,9 @@ func (p *Pool) hasCluster(waited time.Duration) bool {
 	return len(p.Members()) > 1 || waited >= maxNameDelay
 }
 
-// seesServer reports whether a server is known to be alive.
+// seesServer reports whether another server is known to be alive.
 func (p *Pool) seesServer() bool {
-	return slices.ContainsFunc(p.Servers(), func(m Member) bool { return m.Status == Alive && !m.Remembered })
+	return slices.ContainsFunc(p.otherServers(), func(m Member) bool { return m.Status == Alive && !m.Remembered })
 }
 
 // JoinError returns why JoinForever has not joined yet. It is nil after a success, or if there is nobody to join.
@@ -158,13 +190,13 @@ func (p *Pool) JoinError() error {
 	return nil
 }
 
-// syncWith exchanges the full member state with the agent at an address.
-func (c *core) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
-	if s, ok := c.transport.(interface{ SetZone(netip.Addr) }); ok && at.Addr().Zone() != "" { // memberlist does not support zones
-		s.SetZone(at.Addr())
-		at = netip.AddrPortFrom(at.Addr().WithZone(""), at.Port())
+// syncWith exchanges the full member state with a target.
+func (c *core) syncWith(list *memberlist.Memberlist, t target) error {
+	if s, ok := c.transport.(interface{ SetZone(netip.Addr) }); ok && t.at.Addr().Zone() != "" { // memberlist does not support zones
+		s.SetZone(t.at.Addr())
+		t.at = netip.AddrPortFrom(t.at.Addr().WithZone(""), t.at.Port())
 	}
-	_, err := list.Join([]string{at.String()})
+	_, err := list.Join([]string{t.forJoin()})
 	if err == nil {
 		return nil
 	}
@@ -258,25 +290,15 @@ const rejoinEnough = 3
 
 // rejoin contacts the members that were alive when this agent last ran.
 func (p *Pool) rejoin() {
-	list := p.running()
-	var known []netip.AddrPort
-	for _, m := range p.members.list(false) {
-		if m.Remembered {
-			known = append(known, netip.AddrPortFrom(m.Addr, m.Port))
-		}
-	}
-	if list == nil || len(known) == 0 {
+	known := slices.DeleteFunc(p.Members(), func(m Member) bool { return !m.Remembered })
+	if p.running() == nil || len(known) == 0 {
 		return
 	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 	joined := 0
 	for group := range slices.Chunk(known, joinConcurrency) {
 		ctx, cancel := context.WithTimeout(p.ctx, p.cfg.Timing.StreamTimeout)
-		var texts []string
-		for _, a := range group {
-			texts = append(texts, a.String())
-		}
-		n, err := p.Join(ctx, texts)
+		n, err := p.JoinMembers(ctx, group)
 		cancel()
 		if joined += n; joined >= rejoinEnough || p.ctx.Err() != nil {
 			break

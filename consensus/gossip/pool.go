@@ -13,8 +13,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/throttle"
 )
 
 // Pool is this agent's membership of a group of agents that watch each other.
@@ -28,7 +30,11 @@ type Pool struct {
 	coords     *coordinates // nil if coordinates are disabled
 
 	bound netip.AddrPort // the transport's address, or the advertised one if the transport reports none
-	saved membersFile    // from the last run; not used after Start
+	saved membersFile    // from the last run; read-only
+
+	mark        mark                  // of this agent's ID
+	predecessor atomic.Pointer[label] // of the member whose place this agent has taken, or nil
+	strayLog    throttle.Log          // of gossip for another cluster, which may go on for days
 
 	queue    broadcastQueue // departures and failures to broadcast
 	push     chan struct{}  // wakes pushLoop
@@ -96,6 +102,7 @@ func New(cfg Config) (*Pool, error) {
 		core:  &core{cfg: cfg, transport: cfg.Transport, log: newAsyncLog(cfg.Logger)},
 		inbox: make(chan []byte, 128), toRefute: make(chan uint64, 1),
 		push: make(chan struct{}, 1), staleAddrSet: make(chan struct{}, 1),
+		strayLog: throttle.Log{Interval: throttleInterval, MaxInterval: time.Hour},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.members = newMemberTable(cfg.Name, retention{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.log, cfg.Metrics)
@@ -106,9 +113,11 @@ func New(cfg Config) (*Pool, error) {
 	p.queue = newBroadcastQueue(2*cfg.Timing.RetransmitMult, func() int { return p.members.countPeers() + 1 })
 	p.heard.Store(new(time.Now()))
 	p.saved = p.readMembers()
+	p.mark = markOf(cfg.ID)
 	p.self = meta{
 		WAN: cfg.WAN, Server: cfg.Server, Protocol: Protocol, RPCPort: cfg.RPCPort, Expect: cfg.Expect,
 		ID: cfg.ID, Datacenter: cfg.Datacenter, Build: cfg.Build, Level: cfg.Level, Encryption: cfg.encryption(keys != nil), Tags: maps.Clone(cfg.Tags),
+		ReadsLabels: true,
 
 		Run: max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
 	}
@@ -176,7 +185,7 @@ func (p *Pool) Start() error {
 	in := &inspector{
 		Transport: p.transport, keys: p.keyManager.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
 		packets: make(chan *Packet), streams: make(chan net.Conn), heard: &p.heard,
-		room: newMessageGate(), streamTimeout: p.cfg.Timing.StreamTimeout,
+		room: newMessageGate(), streamTimeout: p.cfg.Timing.StreamTimeout, acceptsLabel: p.acceptsLabel,
 	}
 	list, err := memberlist.Create(p.memberlistConfig(in))
 	if err != nil {
@@ -203,7 +212,9 @@ func (p *Pool) Recall() { p.restore(p.saved) }
 func (p *Pool) memberlistConfig(transport Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	p.cfg.Timing.apply(c)
-	c.Name, c.Transport = p.cfg.Name, transport
+	c.Name = p.cfg.Name
+	c.Transport = labeller{transport, p.members}
+	c.UDPBufferSize -= labelOverhead
 	c.BindAddr, c.BindPort = p.bound.Addr().String(), int(p.bound.Port())
 	c.AdvertiseAddr, c.AdvertisePort = advertised(p.addr), int(p.addr.Port())
 	c.Logger = newLibraryLogger(p.log, p.cfg.OwnDelay)
@@ -231,6 +242,31 @@ func (p *Pool) Servers() []Member {
 	defer p.members.mu.Unlock()
 	return sortedMembers(p.members.servers, false)
 }
+
+// ServerAt returns the server of a datacenter that has a server port. If several have had it, it prefers one that is alive,
+// and then the one that started last.
+func (p *Pool) ServerAt(datacenter string, rpc netip.AddrPort) (_ Member, known bool) {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
+
+	var holder *entry
+	for _, e := range p.members.servers {
+		if e.RPC != rpc || !catalog.EqualFold(e.Datacenter, datacenter) {
+			continue
+		}
+		if holder == nil || e.succeeds(holder) {
+			holder = e
+		}
+	}
+
+	if holder == nil {
+		return Member{}, false
+	}
+	return holder.Member, true
+}
+
+// Knows reports whether a node ID is that of this agent, or of a member in any status.
+func (p *Pool) Knows(id string) bool { return id == p.cfg.ID || p.knowsMark(markOf(id)) }
 
 // Absent returns the members that are not Alive, in any order, and the number of those that are. It leaves out pruned
 // members.

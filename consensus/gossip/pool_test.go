@@ -32,7 +32,7 @@ func testFormation(t *testing.T, network *memoryNet) {
 	want := Member{
 		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("10.1.0.2"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
 		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("10.1.0.2:8300"), Build: "1.2.3", Protocol: Protocol, Level: catalog.Level, Expect: 3,
-		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff,
+		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff, readsLabels: true,
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > testwait.Timeout {
 		t.Errorf("s2 is\n%+v, want\n%+v", got, want)

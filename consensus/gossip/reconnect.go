@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"muster/catalog/pkg/wait"
 )
 
@@ -86,10 +88,21 @@ func (p *Pool) reconnectLoop() {
 			p.offerNewAddr(list, old, others)
 		}
 		if m, due := p.members.nextContact(time.Now(), rand.Float64); due {
-			err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port))
-			p.members.setMismatch(m.Name, MismatchOf(err))
+			p.members.setMismatch(m.Name, MismatchOf(p.reconnect(list, m)))
 		}
 	}
+}
+
+// reconnect contacts a member that has failed or restarted.
+//
+// A client that has lost all its servers follows whoever has the address of one. Its cluster may have been rebuilt or
+// recovered there, and the new servers know neither the client nor the members that it would name.
+func (p *Pool) reconnect(list *memberlist.Memberlist, m Member) error {
+	to := targetOf(m)
+	if m.Server && !p.cfg.Server && !p.hasServer() {
+		return p.seekOnce(p.ctx, []string{to.at.String()})
+	}
+	return p.syncWith(list, to)
 }
 
 // waitForContact waits until a member is due to be contacted, and at least for pause. It returns false when the pool is closed.

@@ -190,6 +190,8 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 		}
 		c.Dir, c.Metrics, c.Logger = datadir.Path(cfg.DataDir, "gossip-wan"), a.metrics.Gossip.WAN, a.logs.With("component", "gossip-wan")
 	}
+	c.RetryJoin = len(pool.Join) > 0
+	c.Enrolled = cfg.Enrolment.Renew
 	c.ReconnectTimeout, c.Timing = pool.ReconnectTimeout, pool.Timing
 	return c
 }
