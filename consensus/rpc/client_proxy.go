@@ -40,10 +40,10 @@ type clientProxy struct {
 // leader. And a stale read goes to a server that has what this agent has written or read.
 func (f *Forwarder) ProxyForClient() http.Handler {
 	p := &clientProxy{f: f, toRemote: f.Proxy(), shortcuts: newBreaker()}
-	p.toRanked = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, answered: p.show}, noServer)
-	p.toFeeding = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: f.feeds.localServer}, noServer)
+	p.toRanked = f.newProxy(&failover{f: f, servers: f.servers, hold: f.cfg.Hold, answered: p.show}, noServer)
+	p.toFeeding = f.newProxy(&failover{f: f, servers: f.servers, hold: f.cfg.Hold, first: f.feeds.localServer}, noServer)
 	ahead := func() string { return f.shown.get().server }
-	p.toAhead = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: ahead, answered: p.show}, noServer)
+	p.toAhead = f.newProxy(&failover{f: f, servers: f.servers, hold: f.cfg.Hold, first: ahead, answered: p.show}, noServer)
 	return p
 }
 
@@ -109,7 +109,7 @@ func (p *clientProxy) shortcut(w http.ResponseWriter, r *http.Request, addr stri
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), shortcutTimeout)
 	defer cancel()
-	resp, _, err := p.f.calls.do(ctx, addr, req)
+	resp, _, err := p.f.sendShortCall(ctx, addr, req)
 	failed := err != nil && !errors.Is(err, calls.ErrDeclined) || resp.Status >= http.StatusInternalServerError
 	if failed && r.Context().Err() != nil { // it is not the server's fault
 		return false

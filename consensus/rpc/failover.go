@@ -140,6 +140,7 @@ func (c *failover) try(ctx context.Context, req *http.Request, addr string, body
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}))
 	out.URL.Host, out.Host = addr, addr
+	c.f.setAddressee(out.Header, c.dc, addr)
 	out.Body, out.GetBody = nil, nil
 	switch {
 	case policy == retryWrite:
@@ -149,6 +150,8 @@ func (c *failover) try(ctx context.Context, req *http.Request, addr string, body
 	}
 	resp, err := c.f.conns.forRequests(c.dc).RoundTrip(out)
 	switch {
+	case err == nil && resp.StatusCode == http.StatusMisdirectedRequest:
+		return c.misdirected(resp, addr, out.Body != nil)
 	case err == nil && resp.Header.Get(noRouteHeader) != "":
 		resp.Body.Close()
 		return nil, true, errNoRoute // not the fault of that server
@@ -166,6 +169,19 @@ func (c *failover) try(ctx context.Context, req *http.Request, addr string, body
 		c.f.balancer.fail(addr)
 	}
 	return resp, connected.Load(), err
+}
+
+// misdirected returns the result of try for a request that a stranger has refused. The next server can have the request
+// unless its body is used up. In that case the caller gets the refusal, with the status of any other outage.
+func (c *failover) misdirected(resp *http.Response, addr string, hadBody bool) (_ *http.Response, sent bool, _ error) {
+	c.f.balancer.fail(addr)
+
+	if hadBody {
+		resp.StatusCode = catalog.Unavailable.HTTPStatus()
+		return resp, true, nil
+	}
+	resp.Body.Close()
+	return nil, false, errMisdirected
 }
 
 // bufferBody reads a response completely, unless it may be large or a stream.

@@ -86,7 +86,7 @@ func (c *feedClient) follow(ctx context.Context, dc string, since uint64, copied
 // servers returns the servers that offer a datacenter's feed, and their datacenter ("" is the local one).
 func (c *feedClient) servers(dc string) (servers []string, remote string) {
 	if dc == "" || c.f.cfg.Remote == nil || catalog.EqualFold(dc, c.f.cfg.Datacenter) {
-		return c.f.cfg.Servers(), ""
+		return c.f.servers(), ""
 	}
 	return c.f.cfg.Remote(dc), dc
 }

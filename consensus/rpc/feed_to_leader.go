@@ -31,7 +31,7 @@ func (f *Forwarder) findLeader(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 
-	servers := f.cfg.Servers()
+	servers := f.servers()
 	leaders := make(chan string, len(servers))
 	var asking sync.WaitGroup
 	for _, addr := range servers {

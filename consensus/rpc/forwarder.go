@@ -54,6 +54,10 @@ type ForwarderConfig struct {
 	Servers func() []string
 	// CutOff returns those of them which say that they are cut off from the leader. It may be nil.
 	CutOff func() []string
+	// Spares returns further local servers, which a client tries while it can connect to none of Servers. It may be nil.
+	Spares func() []string
+	// ServerAt returns the node ID of the server at a host:port of a datacenter ("" is the local one), or "". It may be nil.
+	ServerAt func(dc, addr string) string
 	// Remote returns the servers of another datacenter. If it is nil, the local servers are asked for that datacenter's
 	// feed.
 	Remote func(dc string) []string
@@ -153,7 +157,7 @@ func (f *Forwarder) Peers() []string {
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, 3*time.Second)
 	defer cancel()
-	for _, addr := range f.order(f.cfg.Servers()) {
+	for _, addr := range f.order(f.servers()) {
 		if peers, err := f.peersOf(ctx, addr); err == nil {
 			return peers
 		}
@@ -195,7 +199,7 @@ func (f *Forwarder) target(leader string, attempt int) (addr string, relay bool)
 	case leader != "" && attempt%2 == 0 && f.leaderBreaker.allow(leader):
 		return leader, false
 	}
-	others := slices.DeleteFunc(f.rank(f.cfg.Servers()), func(addr string) bool {
+	others := slices.DeleteFunc(f.rank(f.servers()), func(addr string) bool {
 		return addr == leader || addr == f.cfg.Address
 	})
 	if len(others) == 0 {

@@ -105,7 +105,7 @@ func (c *cluster) serve() *node {
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
 		Listener: n.ln, Address: n.addr, Member: n, State: n.state, Datacenter: "dc1",
-		Peers: idlePeers{}, Feed: n.feed, Relay: func() *Forwarder { return n.relay },
+		Peers: idlePeers{}, Knows: c.knows, Feed: n.feed, Relay: func() *Forwarder { return n.relay },
 		API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if h := n.api.Load(); h != nil {
 				(*h)(w, r)

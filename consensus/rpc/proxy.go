@@ -19,7 +19,7 @@ import (
 
 // Proxy returns a handler that forwards HTTP API requests to a local server, like [Forwarder.ProxyTo]. It waits up to
 // ForwarderConfig.Hold for a reachable server.
-func (f *Forwarder) Proxy() http.Handler { return f.proxy(f.cfg.Servers, f.cfg.Hold) }
+func (f *Forwarder) Proxy() http.Handler { return f.proxy(f.servers, f.cfg.Hold) }
 
 // ProxyToLeader is like Proxy, but forwards to the current leader. It also waits, because the known leader may just
 // have died.

@@ -2,6 +2,22 @@ package rpc
 
 import "slices"
 
+// servers returns the local servers to try.
+//
+// Gossip needs up to half a minute to notice that most servers of a small cluster are gone. If the survivor is recovered
+// sooner, it has a new lineage, and is outvoted by the dead. So this agent does not wait for gossip once its own dials
+// have failed at all of those.
+func (f *Forwarder) servers() []string {
+	usual := f.cfg.Servers()
+	if f.cfg.Spares == nil || slices.ContainsFunc(usual, f.mayConnect) {
+		return usual
+	}
+	return slices.Concat(usual, f.cfg.Spares())
+}
+
+// mayConnect reports whether the last dial to a local server has worked, or is too long ago to tell.
+func (f *Forwarder) mayConnect(addr string) bool { return f.conns.lastFailure("", addr) == nil }
+
 // order returns servers in the order in which to try them. A client begins with the server of its feed while that is
 // current, because it has no such evidence about any other. Its preferred server may be cut off from its peers. The feed
 // leaves such a server, but requests would return to it, because it still answers.
@@ -57,8 +73,7 @@ func (f *Forwarder) withCutOffLast(servers []string) []string {
 		}
 	}
 
-	mayConnect := func(addr string) bool { return f.conns.lastFailure("", addr) == nil }
-	if !slices.ContainsFunc(first, mayConnect) {
+	if !slices.ContainsFunc(first, f.mayConnect) {
 		return servers
 	}
 	return append(first, last...)

@@ -75,3 +75,24 @@ func TestCutOffServerComesLast(t *testing.T) {
 		}
 	})
 }
+
+func TestSparesServeOnlyWhileNoOtherServerCanBeDialed(t *testing.T) {
+	inVirtualTime(t, 3, func(t *testing.T, c *cluster) {
+		usual, spare := c.Peers()[:2], c.Peers()[2]
+		c.serveAll(func(n *node, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, n.addr) })
+		f := c.agent(nil, func(cfg *ForwarderConfig) {
+			cfg.Servers = func() []string { return slices.Clone(usual) }
+			cfg.Spares = func() []string { return []string{spare} }
+			cfg.Hold = time.Second
+		})
+
+		for i, want := range []string{usual[1], spare} {
+			c.nodes[i].die()
+			f.balancer.fail(usual[1])
+
+			if got := get(f.Proxy(), "/v1/kv/k").Body.String(); got != want {
+				t.Errorf("after the loss of %d servers, the answer is %q, want %q", i+1, got, want)
+			}
+		}
+	})
+}

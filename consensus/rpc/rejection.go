@@ -37,7 +37,8 @@ func (c *feedClient) noteFailure(ctx context.Context, err error) {
 // revoked host without a word, which has many forms as an error. So this function lists the harmless errors instead.
 func isOutage(err error) bool {
 	if status, is := errors.AsType[*StatusError](err); is {
-		return status.Code == http.StatusServiceUnavailable // the server has checked the credentials before
+		// A server that is not ready has checked the credentials before, and a stranger has no say in them.
+		return status.Code == http.StatusServiceUnavailable || status.Code == http.StatusMisdirectedRequest
 	}
 	return IsUnreachable(err) || isTimeout(err) || errors.Is(err, errSlow)
 }

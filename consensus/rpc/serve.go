@@ -25,6 +25,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // route dispatches a request. A ServeMux would redirect keys that contain "//" or "..".
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	switch rt, known := routes[routeName(r)]; {
+	case s.isMisdirected(r):
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // net/http reads the rest of the body
+		http.Error(w, errMisdirected.Error(), http.StatusMisdirectedRequest)
 	case !known:
 		s.api(w, r)
 	case r.Method != rt.method:

@@ -54,6 +54,8 @@ type ServerConfig struct {
 	Relay func() *Forwarder
 	// Access checks tokens. If it is nil, ACLs are off and nobody may change tokens and policies.
 	Access Access
+	// Knows reports whether a node ID is that of a member of this cluster, in any status. If it is nil, all are.
+	Knows func(id string) bool
 	// MayLease reports whether a certificate may hold the lease of a member. If it is nil, all may.
 	MayLease func(member string, by *x509.Certificate) bool
 	// DNS answers the DNS messages that agents forward. If it is nil, they are refused.

@@ -52,6 +52,7 @@ func (c *clientRole) configureForwarder(f *rpc.ForwarderConfig) {
 		return catalog.Freshness{KnownLeader: s.Connected && s.Leader != "", LastContact: s.Age}, s.Ready
 	}
 	f.Announced = c.announced.Set
+	f.Spares = c.node.SpareServerAddrs
 }
 
 func (c *clientRole) addSources(*config.Config) {}

@@ -90,7 +90,8 @@ func (a *Agent) buildForwarder(cfg *config.Config) {
 	f := rpc.ForwarderConfig{
 		Node: a.node.ID, Name: cfg.NodeName, GossipIP: cfg.AdvertiseAddr.Unmap().String(), Datacenter: cfg.Datacenter,
 		State: func() *state.State { return a.node.State }, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
-		CutOff: a.node.CutOffServers, Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
+		CutOff: a.node.CutOffServers, ServerAt: a.node.ServerIDAt,
+		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}
 	if a.enforcer != nil {
 		f.Secret = a.enforcer.SecretFor

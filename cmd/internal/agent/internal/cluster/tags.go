@@ -28,7 +28,7 @@ const (
 )
 
 // maxDatacentersTag limits the length of that tag, because all tags must fit in one packet.
-const maxDatacentersTag = 192
+const maxDatacentersTag = 176
 
 const (
 	// firstProbeTimeout limits how long checks that start as passing can delay their node's return. Most first probes

@@ -53,7 +53,7 @@ func TestNamesOfDatacentersFitAPacket(t *testing.T) {
 	if got := tags.joinDatacenters([]string{"dc2", "dc3"}); got != "dc2 dc3" || log.String() != "" {
 		t.Errorf("two: %q, log %q", got, &log)
 	}
-	long := strings.Repeat("x", 63)
+	long := strings.Repeat("x", 58)
 	got := tags.joinDatacenters([]string{long, long, long, long, long, long})
 	if n := len(strings.Fields(got)); n != 3 || len(got) > maxDatacentersTag || !strings.Contains(log.String(), "told=3") {
 		t.Errorf("%d of six names, log %q", n, &log)
