@@ -207,6 +207,7 @@ var actions = map[string]map[string]action{
 		"succession":     (*cluster).succession,     // Instance has single_primary, and fails over from the client At to the client To
 		"lose-servers":   (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
 		"second-cluster": (*cluster).secondCluster,  // it has the join name, while At is cut off for Time
+		"reuse-address":  (*cluster).reuseAddress,   // At loses power, and after Time another cluster has its address
 		"lossy-handover": (*cluster).lossyHandover,  // the leader hands over on a bad link, during writes
 		"wipe":           (*cluster).wipe,           // At loses its data
 		"outlast":        (*cluster).outlast,        // the server At is dead for long, and returns when another has died

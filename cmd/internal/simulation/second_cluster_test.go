@@ -14,6 +14,7 @@ import (
 	"muster/catalog/stats"
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
+	"muster/contrib/testkit/memnet"
 )
 
 // joinName holds the addresses of the DNS name in retry_join.
@@ -43,8 +44,7 @@ func (c *cluster) secondCluster(s plan.Step) bool {
 	}
 
 	other := c.startStranger()
-	defer other.machine.PowerOff()
-	defer c.reap(other)
+	defer c.switchOff(other)
 
 	former := c.joinName.Swap(&[]string{other.Address})
 	defer c.joinName.Store(former)
@@ -74,19 +74,38 @@ func (h *host) isStillJoining() bool {
 // know it.
 func (c *cluster) startStranger() *host {
 	n := c.unique()
-	h := &host{tally: c.tally, addr: netip.AddrFrom4([4]byte{10, 1, byte(n >> 8), byte(n)})}
-	h.Host = model.Host{Label: fmt.Sprint("x", n), Datacenter: model.Home, Address: h.addr.String(), Server: true}
-	h.machine = c.net.AddHost(h.addr)
-	h.dir = filepath.Join(c.dir, h.Label)
+	addr := netip.AddrFrom4([4]byte{10, 1, byte(n >> 8), byte(n)})
+
+	h := c.newStranger(addr, c.net.AddHost(addr))
+	c.launchStranger(h, object{"server": true, "bootstrap_expect": 1})
+	return h
+}
+
+// newStranger returns a host of another cluster, whose agent does not run yet.
+func (c *cluster) newStranger(addr netip.Addr, machine *memnet.Host) *host {
+	label := fmt.Sprint("x", c.unique())
+	h := &host{tally: c.tally, addr: addr, machine: machine, dir: filepath.Join(c.dir, label)}
+	h.Host = model.Host{Label: label, Node: label, Datacenter: model.Home, Address: addr.String()}
 	h.transport = &http.Transport{DialContext: h.dial}
 
-	cfg := object{"node_name": h.Label, "server": true, "bootstrap_expect": 1, "bind_addr": h.Address}
+	must(os.MkdirAll(h.configDir(), 0o700))
+	return h
+}
+
+// launchStranger starts the agent of such a host, with this cluster's gossip key and some further settings.
+func (c *cluster) launchStranger(h *host, cfg object) {
+	cfg["node_name"] = h.Node
+	cfg["bind_addr"] = h.Address
 	if c.GossipKey {
 		cfg["encrypt"] = c.gossipKey
 	}
-	must(os.MkdirAll(h.configDir(), 0o700))
 	must(os.WriteFile(filepath.Join(h.configDir(), "host.json"), []byte(jsonOf(cfg)), 0o600))
 
 	c.launch(h)
-	return h
+}
+
+// switchOff ends a host of another cluster.
+func (c *cluster) switchOff(h *host) {
+	c.reap(h)
+	h.machine.PowerOff()
 }

@@ -190,6 +190,9 @@ func Draw(seed uint64) Plan {
 		if d.JoinByName {
 			d.secondCluster(round)
 		}
+		if round == 0 {
+			d.reuseAddress()
+		}
 		if round == 1 && d.Servers >= 3 {
 			d.Steps = append(d.Steps, Step{Do: "lossy-handover"}, Step{Do: "heal"})
 		}

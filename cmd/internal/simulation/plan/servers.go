@@ -54,6 +54,16 @@ func (d *drawer) secondCluster(round int) {
 	d.add(s, Step{Do: "heal"})
 }
 
+// reuseAddress gives a dead member's address to another cluster: at once, while the member is suspect, or when it is dead.
+func (d *drawer) reuseAddress() {
+	s := Step{Do: "reuse-address", At: "c1", Time: Duration(one(d, 0, 2*time.Second, 15*time.Second))}
+	if d.Servers >= 3 {
+		s.At = one(d, "c1", "leader", "follower")
+	}
+
+	d.add(s, Step{Do: "heal"})
+}
+
 // loseServers takes the servers away from the clients. Before that, a service mostly fails in dc1, or dc2 is lost.
 func (d *drawer) loseServers() {
 	s := Step{Do: "lose-servers", Value: one(d, "drop", "drop", "kill", "power-cut"), Time: Duration(12 * time.Second)}
