@@ -19,29 +19,32 @@ import (
 // stepDownTime is enough for a server that has lost its quorum to stop naming a leader.
 const stepDownTime = 5 * time.Second
 
-// RunningServers returns the host:port of the snapshot's servers that answer, or nil if the cluster is lost.
+// Original is what is left of the cluster that a snapshot comes from.
+type Original struct {
+	Servers []string // the host:port of the snapshot's servers that answer
+	Runs    bool     // the cluster is not lost
+}
+
+// FindOriginal asks the snapshot's servers whether their cluster still runs.
 //
-// The cluster still runs if most of those servers answer. It also runs if one of them has a leader, because the others may
-// have been replaced since the snapshot. A survivor without a quorum does not count.
-func (r *Recovery) RunningServers(ctx context.Context, dial Dial) ([]string, error) {
+// It does if most of them answer. It also does if one of them has a leader, because the others may have been replaced since
+// the snapshot. A survivor without a quorum is not enough.
+func (r *Recovery) FindOriginal(ctx context.Context, dial Dial) (Original, error) {
 	cas := FingerprintsOf(certsOf(r.state.Snapshot().Trust().Trusted()))
 	servers := r.serverAddrs()
 
 	answering, led := callRoll(ctx, dial, cas, servers)
 	if 2*len(answering) > len(servers) {
-		return answering, nil
+		return Original{Servers: answering, Runs: true}, nil
 	}
 
 	if led { // the others may have died only a moment ago
 		if err := wait.Sleep(ctx, stepDownTime); err != nil {
-			return nil, err
+			return Original{}, err
 		}
 		answering, led = callRoll(ctx, dial, cas, answering)
 	}
-	if led {
-		return answering, nil
-	}
-	return nil, ctx.Err()
+	return Original{Servers: answering, Runs: led}, ctx.Err()
 }
 
 // serverAddrs returns the host:port of the snapshot's servers.

@@ -3,7 +3,6 @@ package enroll
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -21,7 +20,7 @@ func (c *cluster) recovery() *Recovery {
 	return must(OpenRecovery(&file))
 }
 
-func TestRunningServers(t *testing.T) {
+func TestFindOriginal(t *testing.T) {
 	// What may be at the address of one of the snapshot's servers.
 	nobody := func(*cluster, string) {}
 	leaderless := func(c *cluster, addr string) { c.addFollower(addr, follower{}) }
@@ -34,17 +33,18 @@ func TestRunningServers(t *testing.T) {
 
 	type servers []func(*cluster, string)
 	for _, test := range []struct {
-		name    string
-		servers servers
-		want    []string
+		name      string
+		servers   servers
+		answering int
+		runs      bool
 	}{
-		{"all servers are lost", servers{nobody, nobody, nobody}, nil},
-		{"all servers run", servers{led, led, led}, []string{"10.0.1.0:8300", "10.0.1.1:8300", "10.0.1.2:8300"}},
-		{"most servers are holding an election", servers{leaderless, nobody, leaderless}, []string{"10.0.1.0:8300", "10.0.1.2:8300"}},
-		{"most servers have been replaced", servers{nobody, led, nobody}, []string{"10.0.1.1:8300"}},
-		{"one server has survived", servers{leaderless, nobody, nobody}, nil},
-		{"half of the servers have survived", servers{leaderless, nobody}, nil},
-		{"another cluster has the address", servers{stranger}, nil},
+		{"all servers are lost", servers{nobody, nobody, nobody}, 0, false},
+		{"all servers run", servers{led, led, led}, 3, true},
+		{"most servers are holding an election", servers{leaderless, nobody, leaderless}, 2, true},
+		{"most servers have been replaced", servers{nobody, led, nobody}, 1, true},
+		{"one server has survived", servers{leaderless, nobody, nobody}, 1, false},
+		{"half of the servers have survived", servers{leaderless, nobody}, 1, false},
+		{"another cluster has the address", servers{stranger}, 0, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inCluster(t, func(t *testing.T, c *cluster) {
@@ -54,8 +54,9 @@ func TestRunningServers(t *testing.T) {
 					start(c, ip+":8300")
 				}
 
-				if got := must(c.recovery().RunningServers(t.Context(), c.dial)); !slices.Equal(got, test.want) {
-					t.Errorf("the running servers are %q, want %q", got, test.want)
+				got := must(c.recovery().FindOriginal(t.Context(), c.dial))
+				if len(got.Servers) != test.answering || got.Runs != test.runs {
+					t.Errorf("the original is %+v, want %d servers, and that it runs: %t", got, test.answering, test.runs)
 				}
 			})
 		})
@@ -69,8 +70,8 @@ func TestALeaderThatHasJustLostItsQuorumDoesNotCountAsRunning(t *testing.T) {
 		}
 		time.AfterFunc(4*time.Second, func() { c.follower.Store(true) })
 
-		if got := must(c.recovery().RunningServers(t.Context(), c.dial)); got != nil {
-			t.Errorf("the running servers are %q, want none", got)
+		if got := must(c.recovery().FindOriginal(t.Context(), c.dial)); got.Runs {
+			t.Errorf("the original is %+v, want a lost one", got)
 		}
 	})
 }

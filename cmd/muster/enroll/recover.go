@@ -46,14 +46,14 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 		}
 	}
 
-	running, err := r.RunningServers(c.Context, s.dial)
+	original, err := r.FindOriginal(c.Context, s.dial)
 	if err != nil {
 		return err
 	}
-	if len(running) > 0 {
-		err = copyCluster(c, h, r, from, running)
+	if original.Runs {
+		err = copyCluster(c, h, r, from, original.Servers)
 	} else {
-		err = s.replaceCluster(c, h, from)
+		err = s.replaceCluster(c, h, from, original.Servers)
 	}
 	if err != nil {
 		return err
@@ -70,7 +70,11 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 }
 
 // replaceCluster gives an origin the gossip keys of the lost cluster, so that its clients can return.
-func (s *commandSet) replaceCluster(c *cli.Context, h *host, from *origin) (err error) {
+func (s *commandSet) replaceCluster(c *cli.Context, h *host, from *origin, survivors []string) (err error) {
+	for _, addr := range survivors {
+		fmt.Fprintf(h.out, "The former server at %s still runs. Stop it, because the clients stay with it until then.\n", addr)
+	}
+
 	join := fmt.Sprintf("%s%s join %s", s.Sudo(), s.Name, h.before.AdvertiseAddr)
 	from.result = "%s is the first %s of %s again. Its former servers and invitations are revoked.\n" +
 		"Clients that know this address return by themselves. For all others, run `" + join + "` on one of them."
