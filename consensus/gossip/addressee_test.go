@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"muster/contrib/testkit/memnet"
 )
 
 // These are options of a test agent.
@@ -226,6 +228,23 @@ func TestAClientFollowsAnAddressOnlyWithoutAServer(t *testing.T) {
 		stop(t, pools[1])
 		time.Sleep(2 * time.Minute)
 		wantMembers(t, heir, "c", "s1", "s2")
+	})
+}
+
+// The client hears of its last server only through another client.
+func TestAClientWithAServerOutOfReachFollowsNobody(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, network.agent("s1", server), network.agent("s2", server), network.agent("c1"), network.agent("c2"))
+		s2, c1 := pools[1].Addr().Addr(), pools[2].Addr().Addr()
+		network.network.SetFaults(memnet.Faults{Blocks: func(_ string, from, to netip.AddrPort) bool {
+			return from.Addr() == c1 && to.Addr() == s2
+		}})
+
+		stop(t, pools[0])
+		heir := start(t, network.agent("", server, enrolled, heirOf(pools[0])))
+
+		time.Sleep(time.Minute)
+		wantMembers(t, heir, "s1")
 	})
 }
 

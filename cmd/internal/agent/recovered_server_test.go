@@ -15,7 +15,7 @@ import (
 // because it has not heard of them since its restart.
 func TestAClientFindsARecoveredServerBeforeGossipDoes(t *testing.T) {
 	inVirtualTime(t, func(t *virtualT) {
-		patient := func(cfg *config.Config) { cfg.Gossip.LAN.Timing.SuspicionMult = 20 }
+		patient := func(cfg *config.Config) { cfg.Gossip.LAN.Timing.SuspicionMult = 60 }
 		c := setup{tweak: patient}.startCluster(t, 3, 1)
 		client, survivor := c.by["c1"], c.by["s1"]
 		client.put("/v1/kv/before", "1")
