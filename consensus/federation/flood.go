@@ -29,7 +29,8 @@ func FloodJoin(ctx context.Context, lan, wan *gossip.Pool, nodeID string, log *s
 		if missing := missingFromWAN(lan.Servers(), wan.Members(), nodeID); len(missing) > 0 {
 			_, err := wan.JoinMembers(ctx, missing)
 			if err != nil && ctx.Err() == nil && !failing {
-				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", addressesOf(missing), "error", err)
+				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again",
+					"tried", addressesOf(missing), "error", err)
 			}
 			failing = err != nil
 			retry = time.After(backoff.Next())

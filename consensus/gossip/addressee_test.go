@@ -154,7 +154,7 @@ func TestWhoTakesALostMembersPlace(t *testing.T) {
 		{name: "a server", lost: options{server}, heir: options{server}, want: true},
 		{name: "a client", lost: options{client}, heir: options{client}, want: true},
 		{name: "a server that a client has joined", lost: options{server}, heir: options{server}, then: meetsA(client), want: true},
-		{name: "a server that lists only itself", lost: options{server}, heir: options{server, withRetryJoin}, then: joinsItself, want: true},
+		{name: "a server that joins itself", lost: options{server}, heir: options{server, withRetryJoin}, then: joinsItself, want: true},
 
 		{name: "no server at a client's address", lost: options{client}, heir: options{server}},
 		{name: "no client at a server's address", lost: options{server}, heir: options{client}},
@@ -210,7 +210,9 @@ func TestAnHeirGoesOnAnsweringForItsPredecessor(t *testing.T) {
 		join(t, start(t, network.agent("s2", server)), heir)
 		awaitStatus(t, heir, "s2", Alive)
 
-		if again, other := heir.takesPlaceOf(labelOfServer("lost")), heir.takesPlaceOf(labelOfServer("other")); !first || !again || other {
+		again := heir.takesPlaceOf(labelOfServer("lost"))
+		other := heir.takesPlaceOf(labelOfServer("other"))
+		if !first || !again || other {
 			t.Errorf("it accepts the first call: %t, the second: %t, and one for another member: %t", first, again, other)
 		}
 	})
@@ -218,7 +220,8 @@ func TestAnHeirGoesOnAnsweringForItsPredecessor(t *testing.T) {
 
 func TestAClientFollowsAnAddressOnlyWithoutAServer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
-		pools := form(t, network.agent("s1", defaultTiming, server), network.agent("s2", defaultTiming, server), network.agent("c", defaultTiming))
+		pools := form(t, network.agent("s1", defaultTiming, server), network.agent("s2", defaultTiming, server),
+			network.agent("c", defaultTiming))
 		stop(t, pools[0])
 		heir := start(t, network.agent("", defaultTiming, server, enrolled, heirOf(pools[0])))
 
@@ -291,7 +294,8 @@ func TestRetryJoinReachesAnyAgentThatKnowsAServer(t *testing.T) {
 		}
 
 		stranger := start(t, network.agent("x", server))
-		if err := <-keepJoining(t, pools[0], stranger.Addr(), time.Second, 1); err == nil || !strings.Contains(err.Error(), "another cluster") {
+		err := <-keepJoining(t, pools[0], stranger.Addr(), time.Second, 1)
+		if err == nil || !strings.Contains(err.Error(), "another cluster") {
 			t.Errorf("the join of a stranger gives %v, want an error that says why", err)
 		}
 	})

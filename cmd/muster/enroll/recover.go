@@ -91,7 +91,8 @@ func copyCluster(c *cli.Context, h *host, r *enroll.Recovery, from *origin, runn
 		}
 	}
 
-	fmt.Fprintf(h.out, "The snapshot's cluster still runs at %s, so this host gets a separate copy of it.\n", strings.Join(running, ", "))
+	where := strings.Join(running, ", ")
+	fmt.Fprintf(h.out, "The snapshot's cluster still runs at %s, so this host gets a separate copy of it.\n", where)
 	from.isCopy = true
 	from.result = "%s is the first %s of a copy of %s. The copy has a new gossip key, so the original's hosts cannot join it.\n" +
 		"To replace the original instead, stop its servers and this agent, empty this host's data directory, " +
