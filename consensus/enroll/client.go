@@ -155,6 +155,8 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet, or a wrong clock: see its log. After `muster init -in-place`, restart that server (%w)", addr, err)
 	case err != nil:
 		return reply{}, Temporary(fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err))
+	case r.Misdirected:
+		return reply{}, Temporary(fmt.Errorf("a server of another cluster has the address %s", addr))
 	case r.Error != "":
 		return r, refusalIn(r, q)
 	}

@@ -32,6 +32,9 @@ import (
 
 const serverAddr = "10.0.0.1:8300"
 
+// firstServerID is what gossip lists as the ID of each cluster's server.
+const firstServerID = "id-of-s1"
+
 // cluster is a founded cluster of one server, with a real server port on a virtual network. Use it within synctest.
 type cluster struct {
 	t        testing.TB
@@ -45,6 +48,7 @@ type cluster struct {
 	mux      *transport.Mux
 	dial     Dial // from another machine
 	follower atomic.Bool
+	isHeir   atomic.Bool  // the server is not the one that gossip lists at its address
 	resumed  atomic.Bool  // the last peer that the server has checked came with a TLS session
 	step     atomic.Int64 // the server's Step
 	mu       sync.Mutex   // held while a command is applied
@@ -153,6 +157,8 @@ func (n fakeNode) Snapshot() *state.Snapshot { return n.own.Snapshot() }
 func (n fakeNode) Issuer() Issuer            { return n.cluster.issuer }
 func (n fakeNode) ServerAddrs() []string     { return n.servers }
 
+func (n fakeNode) ServerIDAt(string, string) string { return firstServerID }
+
 func (n fakeNode) Members() ([]gossip.Member, <-chan struct{}) {
 	if n.members != nil {
 		return n.members(), nil
@@ -173,6 +179,8 @@ func (c *cluster) Settings() Cluster {
 func (c *cluster) LiveServer(node string) string {
 	return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node]
 }
+
+func (c *cluster) Knows(id string) bool { return id == firstServerID && !c.isHeir.Load() }
 
 func (c *cluster) WANGossip() ([][]byte, []string) { return [][]byte{{1}}, nil }
 

@@ -81,7 +81,9 @@ func (w *world) seenBy(s *site) (members []gossip.Member) {
 	defer w.mu.Unlock()
 	for _, other := range w.sites {
 		if at := netip.MustParseAddrPort(other.addr); !s.cut.Load() && !other.cut.Load() {
-			members = append(members, gossip.Member{Datacenter: other.issuer.Datacenter, Status: gossip.Alive, Level: catalog.Level, Addr: at.Addr(), RPC: at})
+			members = append(members, gossip.Member{
+				ID: firstServerID, Datacenter: other.issuer.Datacenter, Status: gossip.Alive, Level: catalog.Level, Addr: at.Addr(), RPC: at,
+			})
 		}
 	}
 	return members

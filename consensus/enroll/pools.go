@@ -53,6 +53,9 @@ func (p *Pools) LiveServer(node string) string {
 	return ""
 }
 
+// Knows implements [Datacenter].
+func (p *Pools) Knows(id string) bool { return p.LAN.Knows(id) }
+
 // WANMembers returns the WAN pool, and a channel that closes when it changes. The pool is empty where it is off, and
 // without certificates, which a link needs.
 func (p *Pools) WANMembers() ([]gossip.Member, <-chan struct{}) {

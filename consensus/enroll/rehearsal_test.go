@@ -102,3 +102,24 @@ func TestACopyHasNoAddressesOfLinkedDatacenters(t *testing.T) {
 		}
 	})
 }
+
+// The copy has the original's CA, and has revoked its servers.
+func TestNobodyBelievesACopyAtTheAddressOfAServer(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		w, dc1 := newWorld(c)
+		dc2 := w.invited(dc1, "dc2")
+		s2 := must(c.enroll("s2", c.founding.Servers))
+		time.Sleep(settle)
+
+		c.isHeir.Store(true)
+		c.apply(&command.ChangeEnrolment{RevokeHost: "s2"})
+		time.Sleep(settle)
+
+		if link := dc2.state.Snapshot().Trust().Link("dc1"); len(link.RevokedServers) > 0 {
+			t.Errorf("the linked datacenter takes %d servers for revoked", len(link.RevokedServers))
+		}
+		if _, err := c.renewer(s2).ask(t.Context(), serverAddr); err == nil || isRevocation(err) {
+			t.Errorf("a server's renewal ends with %v, want an error that is no revocation", err)
+		}
+	})
+}

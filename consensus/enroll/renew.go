@@ -205,7 +205,7 @@ func (r *Renewer) ask(ctx context.Context, server string) (Certificates, error) 
 	}
 
 	c.sawClock = r.cfg.Clock.Note
-	answer, err := c.ask(ctx, server, request{Renew: true})
+	answer, err := c.ask(ctx, server, request{To: r.cfg.Node.ServerIDAt("", server), Renew: true})
 	return answer.Certificates, err
 }
 

@@ -29,6 +29,10 @@ import (
 
 // request is what a host sends after the handshake.
 type request struct {
+	// To is the node ID of the server that gossip lists at the address, if any. A rehearsed recovery may have that address by
+	// now. It has the cluster's CA, so the sender would believe it when it says that the real servers are revoked.
+	To string `json:",omitempty"`
+
 	Renew bool `json:",omitempty"`
 	// Describe and Keyring come from the servers of other datacenters.
 	Describe bool            `json:",omitempty"`
@@ -53,6 +57,8 @@ type reply struct {
 	Leader  string       `json:",omitempty"` // where to ask instead
 	Servers []string     `json:",omitempty"` // where else to ask, if that fails
 	Lapsed  bool         `json:",omitempty"` // a renewal is refused, and the host may return
+	// Misdirected says that the server does not know the one that the request is meant for. No other field is set then.
+	Misdirected bool `json:",omitempty"`
 	// The other fields are for other datacenters.
 	Description *description     `json:",omitempty"`
 	Links       []enrolment.Link `json:",omitempty"`
@@ -103,6 +109,8 @@ type Node interface {
 	Members() ([]gossip.Member, <-chan struct{})
 	// ServerAddrs returns the host:port of the server ports.
 	ServerAddrs() []string
+	// ServerIDAt returns the node ID of the server at a host:port of a datacenter ("" is the local one), or "".
+	ServerIDAt(dc, addr string) string
 }
 
 // Datacenter is what a [Server] tells about its datacenter, or does there.
@@ -111,6 +119,8 @@ type Datacenter interface {
 	Settings() Cluster
 	// LiveServer returns the IP address of the live server with a name, or "".
 	LiveServer(node string) string
+	// Knows reports whether a node ID is that of a member, in any status.
+	Knows(id string) bool
 	// WANGossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
 	WANGossip() (keys [][]byte, addrs []string)
 }
@@ -183,6 +193,8 @@ const errNoLeader = "this server has no leader: run `muster doctor` there"
 
 func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificate, source string) (r reply, err error) {
 	switch {
+	case q.To != "" && !s.Datacenter.Knows(q.To):
+		return reply{Misdirected: true}, nil
 	case q.Describe:
 		return s.describe(chain), nil
 	case q.Keyring != nil:
