@@ -40,7 +40,10 @@ func TestMissingFromWAN(t *testing.T) {
 		{"the dead and the leaving are left alone", []string{"s1", "s2 failed", "s3 left", "s4 leaving"}, []string{"s1"}, nil},
 		{"it leaves there first", []string{"s1", "s2"}, []string{"s1", "s2 leaving"}, nil},
 		{"it is back here", []string{"s1", "s2", "s3"}, []string{"s1", "s2 left", "s3 failed"}, []string{s2, s3}},
-		{"known from before is not met", []string{"s1", "s2", "s3 remembered"}, []string{"s1", "s2 remembered", "s3 remembered"}, []string{s2}},
+		{
+			"known from before is not met",
+			[]string{"s1", "s2", "s3 remembered"}, []string{"s1", "s2 remembered", "s3 remembered"}, []string{s2},
+		},
 	} {
 		if got := addressesOf(missingFromWAN(members(tc.lan...), members(tc.wan...), "id-s1")); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
