@@ -90,7 +90,8 @@ func (a *Agent) buildForwarder(cfg *config.Config) {
 	f := rpc.ForwarderConfig{
 		Node: a.node.ID, Name: cfg.NodeName, GossipIP: cfg.AdvertiseAddr.Unmap().String(), Datacenter: cfg.Datacenter,
 		State: func() *state.State { return a.node.State }, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
-		CutOff: a.node.CutOffServers, Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
+		CutOff: a.node.CutOffServers, ServerAt: a.node.ServerIDAt,
+		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}
 	if a.enforcer != nil {
 		f.Secret = a.enforcer.SecretFor
@@ -190,6 +191,8 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 		}
 		c.Dir, c.Metrics, c.Logger = datadir.Path(cfg.DataDir, "gossip-wan"), a.metrics.Gossip.WAN, a.logs.With("component", "gossip-wan")
 	}
+	c.RetryJoin = len(pool.Join) > 0
+	c.Enrolled = cfg.Enrolment.Renew
 	c.ReconnectTimeout, c.Timing = pool.ReconnectTimeout, pool.Timing
 	return c
 }
