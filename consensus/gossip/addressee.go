@@ -60,11 +60,8 @@ func (p *Pool) takesPlaceOf(l label) bool {
 }
 
 // awaitsCall reports whether this agent is new, and can find a cluster only by being called.
-//
-// Clients that have joined it do not count as a cluster. They may have come to a rebuilt server just before the servers
-// with the data, and refusing those would leave two clusters that both accept writes.
 func (p *Pool) awaitsCall() bool {
-	if p.cfg.WAN || p.cfg.Enrolled || len(p.saved.Members) > 0 || len(p.otherServers()) > 0 {
+	if p.cfg.WAN || p.cfg.Enrolled || !p.isNew() {
 		return false
 	}
 	if !p.cfg.RetryJoin {
@@ -73,6 +70,18 @@ func (p *Pool) awaitsCall() bool {
 
 	err := p.joinErr.Load()
 	return err != nil && errors.Is(*err, ErrOnlySelf)
+}
+
+// isNew reports whether this agent has no cluster yet.
+//
+// Clients that have joined it do not count as one. They may have come to a rebuilt server just before the servers with the
+// data, and refusing those would leave two clusters that both accept writes. A server without raft state is new whomever
+// it has met, and also after a restart, because those may have been rebuilt together with it.
+func (p *Pool) isNew() bool {
+	if p.cfg.HasRaftState != nil && !p.cfg.HasRaftState() {
+		return true
+	}
+	return len(p.saved.Members) == 0 && len(p.otherServers()) == 0
 }
 
 // otherServers returns the servers in any status, without this agent.

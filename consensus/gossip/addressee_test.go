@@ -143,6 +143,7 @@ func TestWhoTakesALostMembersPlace(t *testing.T) {
 			join(t, start(t, network.agent("new", role)), heir)
 		}
 	}
+	empty := func(c *Config) { c.HasRaftState = func() bool { return false } }
 	joinsItself := func(t *testing.T, _ *memoryNet, heir *Pool) { keepJoining(t, heir, heir.Addr(), time.Second, 0) }
 
 	for _, test := range []struct {
@@ -155,6 +156,7 @@ func TestWhoTakesALostMembersPlace(t *testing.T) {
 		{name: "a client", lost: options{client}, heir: options{client}, want: true},
 		{name: "a server that a client has joined", lost: options{server}, heir: options{server}, then: meetsA(client), want: true},
 		{name: "a server that joins itself", lost: options{server}, heir: options{server, withRetryJoin}, then: joinsItself, want: true},
+		{name: "one of two empty servers", lost: options{server}, heir: options{server, empty}, then: meetsA(server), want: true},
 
 		{name: "no server at a client's address", lost: options{client}, heir: options{server}},
 		{name: "no client at a server's address", lost: options{server}, heir: options{client}},

@@ -66,6 +66,9 @@ type Config struct {
 	// init or enroll. Both decide which strangers it may meet; see addressee.go.
 	RetryJoin, Enrolled bool
 
+	// HasRaftState reports whether this server belongs to a cluster, or once did. It is nil on clients.
+	HasRaftState func() bool
+
 	// HasLeader reports whether this agent's cluster has a leader. [Pool.JoinForever] may then end if it finds only this
 	// agent. It may be nil.
 	HasLeader func() bool

@@ -193,6 +193,9 @@ func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, 
 	}
 	c.RetryJoin = len(pool.Join) > 0
 	c.Enrolled = cfg.Enrolment.Renew
+	if server, is := self.Role.(*cluster.Server); is {
+		c.HasRaftState = server.Replica.HasState
+	}
 	c.ReconnectTimeout, c.Timing = pool.ReconnectTimeout, pool.Timing
 	return c
 }
