@@ -77,7 +77,8 @@ func (s *commandSet) replaceCluster(c *cli.Context, h *host, from *origin, survi
 
 	join := fmt.Sprintf("%s%s join %s", s.Sudo(), s.Name, h.before.AdvertiseAddr)
 	from.result = "%s is the first %s of %s again. Its former servers and invitations are revoked.\n" +
-		"Clients that know this address return by themselves. For all others, run `" + join + "` on one of them."
+		"Stop every former server that still runs, including any that joined after the snapshot, because clients stay with it.\n" +
+		"Clients that know this address then return by themselves. For all others, run `" + join + "` on one of them."
 
 	from.cluster.GossipKeys, err = h.survivingKeys(c.String("gossip-key-file"))
 	return err
