@@ -31,7 +31,7 @@ var (
 	}
 	checkKeys = []string{
 		"name", "notes", "status", "http", "tcp", "udp", "grpc", "ttl",
-		"method", "header", "body", "follow_redirects", "disable_redirects", "expect_status", "expect_body", "http2",
+		"method", "header", "body", "disable_redirects", "expect_status", "expect_body", "http2",
 		"tcp_use_tls", "send", "expect", "grpc_use_tls", "tls_server_name", "tls_skip_verify", "hold",
 		"interval", "timeout", "output_max_size", "success_before_passing", "failures_before_warning",
 		"failures_before_critical", "flap_limit", "flap_window", "deregister_critical_service_after",
@@ -109,7 +109,7 @@ func otherKeys(decoded any, allowed []string) (keys []string) {
 }
 
 // settings returns the parts of a definition that decide whether a port is registered, and under which name. They follow
-// the rules of the labels that they override.
+// the rules of SERVICE_NAME and SERVICE_ID.
 func (d *definition) settings(port string) (out settings) {
 	for key, value := range map[string]string{"name": d.Name, "id": d.ID} {
 		if value != "" {
@@ -164,6 +164,9 @@ func (r *Rules) aim(check *catalog.CheckDefinition, c *candidate, p port) error 
 		return at
 	}
 
+	if check.HTTP != "" {
+		check.DisableRedirects = true // or the container could send the request, with its body, to any port of the host
+	}
 	if check.HTTP != "" && !check.HasOnlyPath() {
 		u, err := url.Parse(check.HTTP)
 		if err != nil {

@@ -64,6 +64,14 @@ func TestSecondPortKeepsTheName(t *testing.T) {
 			"h:shop:22 web-22 :2222; h:shop:3000 web-3000 :3000", "SERVICE_PORT_NAME=web, with one of 22, 3000",
 		},
 		{
+			"never SSH", shop(named, ":2222:22", "127.0.0.1:8080:80"),
+			"h:shop:22 web-22 :2222; h:shop:80 web-80 127.0.0.1:8080", "SERVICE_PORT_NAME=web",
+		},
+		{
+			"nor what a usual port leaves over", shop(labelled{"SERVICE_NAME": "web", "SERVICE_80_NAME": "www"}, ":80:80", ":9100:9100"),
+			"h:shop:80 www :80; h:shop:9100 web-9100 :9100", "SERVICE_PORT_NAME=web",
+		},
+		{
 			"a port has the name already", shop(labelled{"SERVICE_NAME": "web", "SERVICE_3000_NAME": "web"}, ":80:80", ":3000:3000"),
 			"h:shop:3000 web :3000; h:shop:80 web-80 :80", "",
 		},
@@ -120,6 +128,7 @@ func TestDefinitionInALabel(t *testing.T) {
 	const ordinary = "h:shop:80 web :8080"
 	tests := []struct{ name, keys, want, note string }{
 		{"tags and meta", `"tags": ["v1"], "meta": {"name": "x"}, "id": "mine", "port": 80`, `mine web :8080 ["v1"] map[name:x]`, ""},
+		{"SERVICE_NAME comes first", `"name": "db"`, ordinary, ""},
 		{"a path", `"check": {"http": "/up", "interval": "5s"}`, ordinary + " {http /up every 5s}", ""},
 		{"a URL", `"check": {"http": "https://localhost:80/up", "interval": "10s"}`, ordinary + " {http https://10.0.0.1:8080/up}", ""},
 		{
@@ -134,6 +143,7 @@ func TestDefinitionInALabel(t *testing.T) {
 		{"a tag rule", `"tag_rules": [{"tag": "primary", "exclusive": true}]`, "", "may not set tag_rules"},
 		{"a file", `"check": {"http": "/", "tls_key_file": "/etc/key"}`, "", "may not set a check's tls_key_file"},
 		{"a database's password", `"check": {"redis": {"password_file": "/etc/shadow"}}`, "", "may not set a check's redis"},
+		{"a redirect", `"check": {"http": "/", "follow_redirects": true}`, "", "may not set a check's follow_redirects"},
 		{"a script", `"check": {"args": ["id"], "interval": "10s"}`, "", "may not set a check's args"},
 		{"another address", `"address": "192.0.2.1"`, "", "is not the container's"},
 		{"another tagged address", `"tagged_addresses": {"wan": {"address": "192.0.2.1"}}`, "", "may not set tagged_addresses"},
@@ -153,7 +163,7 @@ func TestDefinitionInALabel(t *testing.T) {
 
 func TestDefinitionReachesTheInstance(t *testing.T) {
 	const keys = `{"name": "web", "weights": {"passing": 5}, "dns": {"priority": 2, "ttl": "9s", "address_limit": 3}, "guard": {"brake_percent": 50}}`
-	c := shop(labelled{definitionLabel + ".80": keys, "SERVICE_80_NAME": "old"}, ":8080:80", ":81:81")
+	c := shop(labelled{definitionLabel + ".80": keys}, ":8080:80", ":81:81")
 	c.Config.Env = []string{definitionLabel + `.81={"name": "from-a-variable"}`}
 	c.redact() // as the proxy does
 
@@ -167,6 +177,14 @@ func TestDefinitionReachesTheInstance(t *testing.T) {
 	const want = `[{"Passing":5,"Warning":1},{"Priority":2,"TTL":9000000000,"AddressLimit":3},{"BrakePercent":50}]`
 	if string(got) != want {
 		t.Errorf("the settings are %s, want %s", got, want)
+	}
+}
+
+func TestDefinedCheckFollowsNoRedirect(t *testing.T) {
+	services, _, _ := registered(shop(labelled{definitionLabel: `{"name": "web", "check": {"http": "/", "body": "mine"}}`}, ":8080:80"))
+
+	if check := services[0].Checks[0]; !check.DisableRedirects {
+		t.Errorf("the check is %+v", check)
 	}
 }
 

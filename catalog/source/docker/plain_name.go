@@ -20,6 +20,8 @@ const plainIDSuffix = ":name"
 // guess, because that may be SSH.
 var usualPorts = []int{80, 443, 8080}
 
+const sshPort = 22
+
 // plainServices returns the instances that a container needs so that its SERVICE_NAME resolves. have holds its other
 // services.
 func (r *Rules) plainServices(c *candidate, have []Service, taken map[string]string) (out []Service, problem *Problem) {
@@ -33,10 +35,10 @@ func (r *Rules) plainServices(c *candidate, have []Service, taken map[string]str
 	if len(choice) == 0 {
 		return nil, nil
 	}
-	number, known := mainPort(choice)
+	number, known := c.mainPort(choice)
 	if !known {
 		err := fmt.Errorf("container %s has no service %q, because it has several ports. Add the label SERVICE_PORT_NAME=%[2]s, "+
-			"with one of %s in place of PORT", c.name(), name, listNumbers(choice))
+			"with one of %s in place of PORT", c.name(), name, listNumbers(c.ports))
 		return nil, &Problem{Services: []string{name}, Err: err}
 	}
 
@@ -82,18 +84,19 @@ func (r *Rules) portsWithoutOwnName(c *candidate) []port {
 }
 
 // mainPort returns the number of the port that callers mean. The same number for TCP and UDP counts as one port.
-func mainPort(ports []port) (number int, known bool) {
-	first := ports[0].containerPort
-	if !slices.ContainsFunc(ports, func(p port) bool { return p.containerPort != first }) {
-		return first, true
-	}
-
+func (c *candidate) mainPort(choice []port) (number int, known bool) {
 	for _, usual := range usualPorts {
-		if slices.ContainsFunc(ports, func(p port) bool { return p.containerPort == usual }) {
+		if slices.ContainsFunc(choice, func(p port) bool { return p.containerPort == usual }) {
 			return usual, true
 		}
 	}
-	return 0, false
+
+	first := choice[0].containerPort
+	isOnly := !slices.ContainsFunc(choice, func(p port) bool { return p.containerPort != first })
+
+	// If a usual port has another name, what is left is more likely for metrics or administration.
+	isLeftOver := slices.ContainsFunc(usualPorts, func(usual int) bool { return c.public.forPort(usual).portSpecific["name"] })
+	return first, isOnly && !isLeftOver && first != sshPort
 }
 
 func listNumbers(ports []port) string {
