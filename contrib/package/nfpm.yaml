@@ -24,6 +24,7 @@ contents:
   - {src: contrib/systemd/muster-dns.socket, dst: /usr/lib/systemd/system/muster-dns.socket, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-containers.service, dst: /usr/lib/systemd/system/muster-containers.service, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-enroll.service, dst: /usr/lib/systemd/system/muster-enroll.service, file_info: {mode: 0644}}
+  - {src: contrib/systemd/muster-return.service, dst: /usr/lib/systemd/system/muster-return.service, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-drain.service, dst: /usr/lib/systemd/system/muster-drain.service, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-leave.service, dst: /usr/lib/systemd/system/muster-leave.service, file_info: {mode: 0644}}
   - {src: contrib/package/short-lived.sh, dst: /usr/lib/muster/short-lived, file_info: {mode: 0755}}

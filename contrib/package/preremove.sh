@@ -7,6 +7,6 @@ muster resolver undo || true # it prints the remaining manual steps
 if [ -d /run/systemd/system ]; then
   systemctl -q --no-reload --runtime disable muster-dns.socket # postinstall.sh may have enabled it
   systemctl disable --now muster-enroll.service
-  systemctl stop muster-drain.service muster-leave.service
+  systemctl stop muster-return.service muster-drain.service muster-leave.service
   systemctl disable --now muster-dns.socket muster.service muster-containers.service
 fi

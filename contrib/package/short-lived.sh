@@ -1,5 +1,5 @@
 #!/bin/sh
-# The steps of a short-lived host, for muster-enroll.service, muster-drain.service and muster-leave.service.
+# The steps of a short-lived host, for the units muster-enroll, muster-return, muster-drain and muster-leave.
 set -e
 
 invitation=/etc/muster-invitation
@@ -15,6 +15,15 @@ start() {
 
   # A setup that works stays, because somebody may have chosen it with flags of their own.
   muster resolver check >/dev/null 2>&1 || muster resolver apply || exit 3
+}
+
+# An agent that is revoked is not ready. One that somebody has stopped stays so, although enroll would start it.
+watch() {
+  while sleep 30; do
+    if systemctl -q is-active muster && ! muster ready >/dev/null 2>&1; then
+      muster enroll -if-needed -invitation-file $invitation || echo 'Trying again in 30 s.'
+    fi
+  done
 }
 
 # A restart of the agent or of the units must change nothing.
@@ -41,6 +50,7 @@ await_services() {
 
 case ${1-} in
   start) start ;;
+  watch) watch ;;
   drain)
     is_shutting_down || exit 0
     muster drain -stay -reason shutdown
@@ -51,7 +61,7 @@ case ${1-} in
     timeout 30 muster leave
     ;;
   *)
-    echo "usage: $0 start|drain|leave" >&2
+    echo "usage: $0 start|watch|drain|leave" >&2
     exit 2
     ;;
 esac

@@ -96,7 +96,7 @@ muster validate /usr/share/muster/service.json /etc/muster.d >/dev/null || fail 
 
 step 'units'
 warnings=$(systemd-analyze verify muster.service muster-retry.service muster-dns.socket muster-containers.service \
-  muster-enroll.service muster-drain.service muster-leave.service 2>&1) || fail "systemd-analyze: $warnings"
+  muster-enroll.service muster-return.service muster-drain.service muster-leave.service 2>&1) || fail "systemd-analyze: $warnings"
 [ -z "$warnings" ] || fail "systemd-analyze: $warnings"
 systemd-analyze security --offline=true --threshold=20 muster.service >"$tmp/security" || fail "$(tail -n 1 "$tmp/security")"
 tail -n 1 "$tmp/security"

@@ -19,7 +19,7 @@ cloud1_serves() {
 }
 
 resolve_at_cloud1() { on cloud1 getent ahostsv4 "$1" | awk '$2 == "STREAM" {print $1}'; }
-enrolment_log() { on cloud1 journalctl -u muster-enroll; }
+enrolment_log() { on cloud1 journalctl -u muster-enroll -u muster-return; }
 cloud1_is_revoked() { on server2 muster host list | has '^cloud1 .*revoked'; }
 
 # invite_cloud1 FLAG...: gives the running host another invitation.
@@ -120,7 +120,7 @@ await 180 'the leader revokes the host' cloud1_is_revoked
 for host in server1 server2 server3; do on $host systemctl stop muster; done
 podman start cloud1 >/dev/null
 await 120 'the boot does not wait for the servers' on cloud1 systemctl -q is-active multi-user.target
-await_match 180 'the first attempt fails' '*Failed to start*' on cloud1 journalctl -b -u muster-enroll
+await 180 'the host does not know of its revocation yet' on cloud1 systemctl -q is-active muster-enroll
 for host in server1 server2 server3; do on $host systemctl start --no-block muster; done
+await_match 240 'the host returns' '*revoked for its absence, and has enrolled again*' enrolment_log
 cloud1_serves
-await_match 30 'the log says so' '*revoked for its absence, and has enrolled again*' enrolment_log
