@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -40,7 +41,7 @@ func TestSourceReportsTransitions(t *testing.T) {
 			if changed := step.do(); changed != step.changed {
 				t.Errorf("changed %t, want %t at %+v", changed, step.changed, step.wants)
 			}
-			if got := b.Statuses()[0]; got != step.wants {
+			if got := b.Statuses()[0]; !reflect.DeepEqual(got, step.wants) {
 				t.Errorf("got %+v\nwant %+v", got, step.wants)
 			}
 		}
@@ -152,7 +153,7 @@ func TestACopyAmendsAStatus(t *testing.T) {
 		"failing, outdated":   {failing, Copy{Error: "lapsed", Outdated: "old", Since: its}, Status{Error: "own", Since: its}},
 	} {
 		c.copy.Amend(&c.status)
-		if c.status != c.want {
+		if !reflect.DeepEqual(c.status, c.want) {
 			t.Errorf("%s: got %+v, want %+v", name, c.status, c.want)
 		}
 	}
