@@ -69,9 +69,17 @@ export async function request(path, options, expected) {
   throw refused;
 }
 
+// bodyOf parses a response. An integer that a number would round, such as the flags of a lock, becomes a string.
+async function bodyOf(response) {
+  const text = await response.text();
+  if (!/\d{16}/.test(text)) return JSON.parse(text); // a reviver would slow down the large lists
+
+  return JSON.parse(text, (_, value, context) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? context.source : value));
+}
+
 // get returns the JSON at a path.
 export async function get(path, signal) {
-  return (await request(path, { signal })).json();
+  return bodyOf(await request(path, { signal }));
 }
 
 // find is like get, but returns null for a 404.
@@ -115,7 +123,7 @@ export function sleep(milliseconds, signal) {
 
 // follow runs blocking queries on a path until the signal aborts, and pauses while the page is hidden. It calls notify
 // with each new result, or with null for a 404. It calls fail with an error, and with null once the error is over. rest
-// is the pause between two queries in ms.
+// is the pause between two queries in ms, which grows if the results are large.
 export async function follow(where, signal, notify, fail, rest = 100) {
   let index = 0, failed = false;
   while (!signal.aborted) {
@@ -124,12 +132,14 @@ export async function follow(where, signal, notify, fail, rest = 100) {
       const url = index ? `${where}${where.includes("?") ? "&" : "?"}index=${index}&wait=55s` : where;
       const response = await request(url, { signal }, 404);
       const next = Number(response.headers.get("X-Consul-Index")) || 0;
-      const value = response.ok ? await response.json() : null;
+      const began = performance.now();
+      const value = response.ok ? await bodyOf(response) : null;
+      const effort = performance.now() - began;
       if (failed) fail(null);
       failed = false;
       if (next !== index || !next) notify(value);
       index = next;
-      await sleep(next ? rest : 5000, signal);
+      await sleep(next ? Math.max(rest, 5 * effort) : 5000, signal);
     } catch (error) {
       if (signal.aborted) return;
       index = 0;

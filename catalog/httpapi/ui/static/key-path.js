@@ -24,6 +24,16 @@ function separator() {
   return h("span", { class: "dim" }, " / ");
 }
 
+// keyLink returns the link to the page of a key. Without the parameter, a name that ends in a slash means a folder.
+export function keyLink(app, key) {
+  return key.endsWith("/") ? `${app.key(key)}?value=1` : app.key(key);
+}
+
+// whyUnreachable says why a browser cannot send requests for a key, or returns "". It would resolve the dots as a path.
+export function whyUnreachable(key) {
+  return key === "." || key === ".." ? `A browser cannot address the key "${key}". Use the command muster kv for it.` : "";
+}
+
 // parent returns the folder that contains a key or folder.
 export function parent(key) {
   return key.slice(0, key.lastIndexOf("/", key.length - 2) + 1);

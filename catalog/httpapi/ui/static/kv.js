@@ -4,7 +4,7 @@ import { follow, shownOf } from "./api.js";
 import { h } from "./dom.js";
 import { matches } from "./health.js";
 import { keyPage } from "./key.js";
-import { crumbs, parent } from "./key-path.js";
+import { crumbs, keyLink, parent } from "./key-path.js";
 import { List } from "./list.js";
 import { may } from "./permission.js";
 import { toolbar } from "./toolbar.js";
@@ -12,7 +12,9 @@ import { toolbar } from "./toolbar.js";
 export function kvPage(app, route) {
   const key = route.parts.join("/");
   if (route.query.has("new")) return keyPage(app, key, true);
-  return key === "" || key.endsWith("/") ? folderPage(app, route, key) : keyPage(app, key, false);
+
+  const isFolder = key === "" || (key.endsWith("/") && !route.query.has("value"));
+  return isFolder ? folderPage(app, route, key) : keyPage(app, key, false);
 }
 
 function folderPage(app, route, prefix) {
@@ -21,11 +23,12 @@ function folderPage(app, route, prefix) {
   const list = new List({
     label: `Keys under ${prefix || "the root"}`, empty: "No keys.", key: (k) => k,
     columns: [{ title: "Key" }, { title: "Kind", class: "status" }],
-    cells: (k) => [h("a", { href: app.key(k) }, k.slice(prefix.length) || "(the prefix itself)"), k.endsWith("/") && k !== prefix ? "folder" : "key"],
+    cells: (k) => [h("a", { href: k === prefix ? keyLink(app, k) : app.key(k) }, k.slice(prefix.length) || "(the prefix itself)"), k.endsWith("/") && k !== prefix ? "folder" : "key"],
   });
   const make = h("a", { class: "button write", href: `${app.key(prefix)}?new=1` }, "New key");
   const tools = toolbar(app, route, { placeholder: "name", change: show }, make);
-  may([{ Resource: "key", Access: "write", Segment: prefix }]).then(([allowed]) => { make.hidden = !allowed; });
+  // A token for an empty prefix sees no folder of that name, so the root has the button for everybody.
+  if (prefix !== "") may([{ Resource: "key", Access: "write", Segment: prefix }]).then(([allowed]) => { make.hidden = !allowed; });
   function show() {
     if (!keys) return;
     const wanted = keys.filter((k) => matches(tools.words, [k.slice(prefix.length)]));

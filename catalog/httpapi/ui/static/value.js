@@ -11,15 +11,20 @@ export function base64Of(bytes) {
   return btoa(text);
 }
 
-// textOf decodes bytes as text. It returns null if a text box would change them.
+// textOf decodes bytes as text. It returns null if an edit would change them, as it would with mixed line ends.
 export function textOf(bytes) {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-    return /[\u0000-\u0008\u000b-\u001f\u007f]/.test(text) ? null : text;
+    return /[\u0000-\u0008\u000a-\u001f\u007f]/.test(text.replaceAll(lineEndOf(text), "")) ? null : text;
   } catch {
     return null;
   }
 }
+
+export function lineEndOf(text) { return text.includes("\r\n") ? "\r\n" : "\n"; }
+
+// bytesOfText encodes the content of a text box, whose lines always end in a line feed.
+export function bytesOfText(text, lineEnd) { return new TextEncoder().encode(text.replaceAll("\n", lineEnd)); }
 
 // hexOf returns a hex dump of the first bytes.
 export function hexOf(bytes, limit = 512) {

@@ -12,8 +12,8 @@ assert.throws(() => bytesOf("%"));
 
 // Text is shown as text only where a text box gives the same bytes back.
 const back = (text) => new TextEncoder().encode(text);
-for (const text of ["", "a\n\tä 日本 🎉\n", "\ufeffmark"]) assert.equal(textOf(back(text)), text);
-for (const bytes of [[255], [0], [13, 10], [0xc3], [27, 91]]) assert.equal(textOf(Uint8Array.from(bytes)), null, bytes);
+for (const text of ["", "a\n\tä 日本 🎉\n", "\ufeffmark", "a\r\nb\r\n"]) assert.equal(textOf(back(text)), text);
+for (const bytes of [[255], [0], [13], [13, 10, 10], [13, 13, 10, 10], [0xc3], [27, 91]]) assert.equal(textOf(Uint8Array.from(bytes)), null, bytes);
 
 assert.match(hexOf(back("web\n")), /^000000 {2}77 65 62 0a {38}web\.$/);
 assert.match(hexOf(all), /… 70000 bytes$/);
