@@ -56,6 +56,8 @@ func TestRecommendedSectionsComeFirst(t *testing.T) {
 		{"config file template", "use/lookups.md#fill-in-a-config-file-template"},
 		{"what happens when all instances fail", "use/services.md#when-all-instances-fail-together"},
 		{"remove a dead host", "run/hosts.md#revoke-a-host"},
+		{"remove dead node", "run/hosts.md#revoke-a-host"},
+		{"delete host", "run/hosts.md#revoke-a-host"},
 		{"token for a developer", "run/access.md#use-the-command-and-the-ui-from-a-laptop"},
 		{"send 5% of traffic", "use/maintenance.md#canary-and-blue-green-deployments"},
 		{"list all services", "use/services.md#list-all-services"},
