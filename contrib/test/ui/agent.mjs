@@ -57,7 +57,7 @@ export class Agent {
     assert.ok(binary, "MUSTER must name the binary");
     const dir = await mkdtemp(join(tmpdir(), "muster-ui-"));
     await writeFile(join(dir, "agent.json"), JSON.stringify({ client_addr: address, bind_addr: address, log_level: "WARN", ...config }));
-    const agent = Object.assign(new Agent(), { base: `http://${address}:8500`, name: config.node_name, flags: flags(dir), dir, log: "" });
+    const agent = Object.assign(new Agent(), { address, base: `http://${address}:8500`, name: config.node_name, flags: flags(dir), dir, log: "" });
     agent.run();
     return agent;
   }

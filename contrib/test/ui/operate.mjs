@@ -87,13 +87,14 @@ export const steps = {
     await view.getByLabel("Reason").fill("by keyboard");
     await view.keyboard.press("Enter");
     await view.locator(".pane .check.maintenance", { hasText: "by keyboard" }).waitFor();
+    await view.getByRole("button", { name: "End maintenance" }).waitFor();
     assert.equal(await view.getByRole("dialog").count(), 0);
     assert.ok(await view.evaluate(() => document.activeElement.matches(".pane")));
     await view.getByRole("button", { name: "End maintenance" }).press("Enter");
     await view.locator(".pane h2 .badge.passing").waitFor();
   },
 
-  async "a new order leaves the other rows alone, and takes the focus from the button of another instance"({ view, agent }) {
+  async "a new order leaves the other rows, the selection and the focus alone"({ view, agent }) {
     const ids = ["shift-1", "shift-2", "shift-3"];
     const report = (id, verb) => agent.put(`/v1/agent/check/${verb}/service:${id}`);
     for (const ID of ids) await agent.put("/v1/agent/service/register", { ID, Name: "shift", Port: 80, Check: { TTL: "1h", Status: "passing" } });
@@ -104,10 +105,10 @@ export const steps = {
     await view.locator(".split > .rows .instance-id", { hasText: "shift-1" }).evaluate((link) => getSelection().selectAllChildren(link));
     await button.focus();
     await report("shift-3", "pass");
-    await view.locator(".pane h2", { hasText: "shift-1" }).waitFor();
+    await view.locator(".pane h2", { hasText: "shift-3" }).locator(".badge.passing").waitFor();
     assert.deepEqual(await view.locator(".split > .rows tr[data-key] .instance-id").allTextContents(), ids);
     assert.equal(await view.evaluate(() => String(getSelection())), "shift-1");
-    assert.equal(await button.evaluate((b) => b === document.activeElement), false);
+    assert.equal(await button.evaluate((b) => b === document.activeElement), true);
     for (const id of ids) await agent.put(`/v1/agent/service/deregister/${id}`);
   },
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { Agent, eventually } from "./agent.mjs";
 import { assertAccessible } from "./axe.mjs";
+import { assertCountEqualsDNS } from "./in-dns.mjs";
 import { visit } from "./pages.mjs";
 
 const addresses = ["127.61.7.11", "127.61.7.12", "127.61.7.13"];
@@ -41,7 +42,7 @@ export const steps = {
     for (const agent of [client, survivor]) { // the client's page stays open, and the server's is opened during the outage
       await visit(view, agent.base, "#/cluster", "stale");
       await shows(view.locator("#live"), /^no leader$/);
-      await shows(view.locator("#notices"), /knows no leader, so writes fail\. The data is from .*\d\d:\d\d, except for nodes that gossip lists as failed/);
+      await shows(view.locator("#notices"), /knows no leader, so writes fail\. The data is from .*\d\d:\d\d\./);
       for (const { name } of dead) await shows(peer(view, name), /failed\s+voter/);
       await shows(view.locator(".card", { hasText: "an election needs 2 of 3 voters" }), /1 of 3\s+alive/);
       await eventually(async () => { // the page loads its parts one by one
@@ -51,18 +52,24 @@ export const steps = {
       await shot("outage");
       await assertAccessible(view, "the page Cluster without a leader");
       await visit(view, agent.base, "#/services", "stale");
-      await shows(view.locator("tr[data-key=consul]"), /1 of 3\s+s[23]: Gossip lists this node as failed/);
-      await shows(view.locator("tr[data-key=web] .number"), /^1 of 4$/);
+      for (const service of ["consul", "web"]) await assertCountEqualsDNS(view, agent, service);
       await look("no-leader");
       await visit(view, agent.base, "#/nodes?failing=1", "stale");
       await eventually(async () => assert.deepEqual(await view.locator("tr[data-key]:has(.badge.failed) a").allTextContents(), ["s2", "s3"]));
       await visit(view, agent.base, "#/services/web/client/web-client", "stale");
-      await shows(view.locator('tr[data-key="s2/web-s2"]'), /critical/);
       if (agent === client) await shows(view.locator(".pane"), /On its agent this check is\s+✕\s*critical/);
       await shows(view.locator(".timeline > p"), /It is known only until .*, when s1 last had a leader/);
       await visit(view, agent.base, "#/kv/motd", "stale");
       await eventually(async () => assert.equal(await view.getByLabel("Value").inputValue(), "hello"));
     }
+
+    await visit(view, survivor.base, "#/services/web/s1/web-s1", "stale");
+    await view.getByRole("button", { name: "Start maintenance" }).click();
+    await view.getByRole("dialog").getByRole("button", { name: "Start maintenance" }).click();
+    await view.getByRole("button", { name: "End maintenance" }).waitFor();
+    await view.reload();
+    await view.getByRole("button", { name: "End maintenance" }).click();
+    await view.getByRole("button", { name: "Start maintenance" }).waitFor();
 
     await visit(view, survivor.base, "#/services", "stale");
     for (const server of dead) server.run();

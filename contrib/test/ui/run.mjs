@@ -13,7 +13,9 @@ import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
 import { steps as header } from "./header.mjs";
 import { steps as hostPolicies } from "./host-policies.mjs";
+import { steps as inDNS } from "./in-dns.mjs";
 import { steps as instances } from "./instances.mjs";
+import * as keySaves from "./key-saves.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
 import { steps as manual } from "./manual.mjs";
@@ -25,6 +27,7 @@ import { steps as paged } from "./paged.mjs";
 import { steps as pages } from "./pages.mjs";
 import { checkTimings, steps as scale } from "./scale.mjs";
 import * as signIn from "./sign-in.mjs";
+import * as stale from "./stale.mjs";
 import { steps as timeline } from "./timeline.mjs";
 import { expected, steps as trouble } from "./trouble.mjs";
 
@@ -90,6 +93,11 @@ try {
   const healthy = await Agent.start("127.61.7.23", { node_name: "app1", dns_config: { only_passing: true } });
   agents.push(healthy);
   await run(browser, nodes, { agent: healthy });
+  const changing = await Agent.start("127.61.7.24", { node_name: "app1" });
+  agents.push(changing);
+  await run(browser, keySaves.steps, { agent: changing }, expected);
+  await run(browser, inDNS, { agent: changing });
+  await run(browser, stale.steps, { agent: changing }, expected);
   const database = await Agent.start("127.61.7.31", { node_name: "db1" });
   agents.push(database);
   await run(browser, claims, { agent: database });
@@ -104,6 +112,7 @@ try {
   const secured = await signIn.start();
   agents.push(secured);
   await run(browser, signIn.steps, { agent: secured }, expected);
+  await run(browser, keySaves.securedSteps, { agent: secured }, expected);
   await run(browser, header, { agent: secured }, expected);
   await run(browser, hostPolicies, { agent: secured }, expected);
   await run(browser, accessibility.securedSteps, { agent: secured }, expected);

@@ -5,7 +5,7 @@ import { access, get, leavePage, setAccess } from "./api.js";
 import { Catalog } from "./catalog.js";
 import { clusterPage } from "./cluster.js";
 import { datacenter, datacenterMenu } from "./datacenter.js";
-import { h, startClock, notice } from "./dom.js";
+import { closeNotices, h, startClock, notice } from "./dom.js";
 import { Freshness } from "./freshness.js";
 import { helpDialog } from "./help.js";
 import { kvPage } from "./kv.js";
@@ -30,11 +30,12 @@ const pages = { services: (app, r) => (r.parts.length ? servicePage : servicesPa
 const unknownAgent = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // used if the token may not read agent/self
 const names = Object.keys(pages);
 let current = null, at = "", ready = false, self = null, ownNode = "", wasStale = false;
-let beginning = false;
+let beginning = false, reloading = false;
 let locked = false; // ACLs hide the whole catalog. Keys and the other pages have permissions of their own.
 const catalogPages = ["services", "nodes"];
 const everything = { all: true, nodes: new Set(), services: new Set() };
-const pageErrors = new Set(); // topics of the notices that the current page has shown
+const lastingNotices = ["live", "writes", "self"]; // the topics that concern every page
+const positions = new Map(); // by URL fragment, where the list of a page was when the user left it
 
 // app is what pages share.
 const app = {
@@ -66,10 +67,7 @@ const app = {
     history.replaceState(null, "", at);
   },
   // showError shows a failed request until the user leaves the page. null clears the message.
-  showError(topic, error) {
-    pageErrors.add(topic);
-    notice(topic, error?.message ?? "");
-  },
+  showError(topic, error) { notice(topic, error?.message ?? ""); },
 };
 
 function routeOf(hash) {
@@ -81,21 +79,29 @@ function routeOf(hash) {
   return { page: pages[page] ? page : "services", parts: decoded, query: new URLSearchParams(query) };
 }
 
+// mayLeave asks the user if the page has unsaved changes.
+function mayLeave() { return !current?.unsaved?.() || window.confirm("Your changes are not saved. Leave this page?"); }
+
 function show() {
   const hash = location.hash || "#/services";
   if (!ready || hash === at) return;
-  if (current?.unsaved?.() && !window.confirm("Your changes are not saved. Leave this page?")) return void history.replaceState(null, "", at);
+  if (!mayLeave()) return void history.replaceState(null, "", at);
+
+  const position = [current?.list?.element.scrollTop, document.activeElement?.closest?.("tr[data-key]")?.dataset.key];
+  positions.set(at, position);
   at = hash;
   current?.close();
   leavePage();
-  for (const topic of pageErrors) notice(topic, "");
+  closeNotices(lastingNotices);
+
   const route = routeOf(hash);
-  const scroll = current?.list?.element.scrollTop, row = document.activeElement?.closest?.("tr[data-key]")?.dataset.key, before = main.dataset.place, place = `${route.page}/${route.page === "services" && route.parts.length ? route.parts[0] : ""}`;
+  const before = main.dataset.place, place = `${route.page}/${route.page === "services" && route.parts.length ? route.parts[0] : ""}`;
   current = locked && catalogPages.includes(route.page) ? signInPage() : pages[route.page](app, route);
   main.dataset.place = place;
   main.replaceChildren(current.element);
   current.update(everything);
-  if (before === place && current.list) current.list.resume(scroll, row);
+  const keepsList = before === place && route.page !== "kv"; // only the selection has changed
+  if (keepsList || positions.has(hash)) current.list?.resume(...keepsList ? position : positions.get(hash));
   document.title = `${current.title} · muster`;
   for (const link of pageLinks) {
     if (link.dataset.page === route.page) {
@@ -150,7 +156,6 @@ catalog.addEventListener("state", () => {
 catalog.addEventListener("change", ({ detail }) => (ready ? current.update(detail) : begin()));
 catalog.addEventListener("change", unlock);
 freshness.addEventListener("poll", () => {
-  catalog.markFailed(freshness.failed);
   // Without servers no change arrives, but gossip, the agent's checks and DNS answers go on changing.
   if (ready && (wasStale || freshness.stale)) current.update(everything);
   wasStale = freshness.stale;
@@ -158,7 +163,14 @@ freshness.addEventListener("poll", () => {
 });
 const token = document.getElementById("token");
 token.textContent = hasToken ? "Token" : "No token";
-token.addEventListener("click", tokenDialog);
+token.addEventListener("click", () => tokenDialog(mayReload));
+
+// mayReload asks before the token changes. The browser's own question would come too late for that.
+function mayReload() {
+  reloading = mayLeave();
+  return reloading;
+}
+
 function showAccess() {
   for (const part of [token, nav.querySelector("[data-page=access]")]) part.hidden = !access.acl;
 }
@@ -195,7 +207,7 @@ document.addEventListener("keydown", (event) => {
 });
 
 addEventListener("hashchange", show);
-addEventListener("beforeunload", (event) => { if (current?.unsaved?.()) event.preventDefault(); });
+addEventListener("beforeunload", (event) => { if (!reloading && current?.unsaved?.()) event.preventDefault(); });
 showMore(nav);
 startClock();
 app.self().then(async ({ Config, DebugConfig }) => {

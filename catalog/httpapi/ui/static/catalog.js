@@ -18,7 +18,6 @@ export class Catalog extends EventTarget {
   refusal = ""; // the missing permission, if that is why the catalog cannot be read
   failure = ""; // the agent's error, if it answers with one
   seen = []; // status changes since the page was opened, newest first
-  #failed = new Set(); // see markFailed
   #queue = null; // changes that arrive during the initial load
   #touched = { nodes: new Set(), services: new Set(), all: false };
   #source = null;
@@ -118,24 +117,9 @@ export class Catalog extends EventTarget {
       for (const check of Checks) node.checks.set(check.CheckID, check);
     }
     this.loaded = true;
-    this.markFailed(this.#failed);
     this.#touched.all = true;
     this.#failures = 0;
     this.#notify();
-  }
-
-  // markFailed shows the nodes with these lower-case names as failed, and all others as the catalog has them. Without a
-  // leader, the catalog cannot learn that a node has failed. A changed check keeps the catalog's version as committed.
-  markFailed(names) {
-    for (const name of new Set([...this.#failed, ...names])) {
-      const node = this.nodes.get(name), check = node?.checks.get("serfHealth");
-      if (!check || (names.has(name) ? check.Status === "critical" : !check.committed)) continue;
-      node.checks.set("serfHealth", check.committed ?? { ...check, Status: "critical", Output: "Gossip lists this node as failed. The catalog does not have that yet.", committed: check });
-      this.#touch(name);
-      for (const i of node.instances.values()) this.#touch(name, i.service);
-      this.#notify();
-    }
-    this.#failed = names;
   }
 
   #node(name) {
@@ -169,7 +153,7 @@ export class Catalog extends EventTarget {
   }
 
   #check(check) {
-    const checks = this.#node(check.Node).checks, shown = checks.get(check.CheckID), before = shown?.committed ?? shown;
+    const checks = this.#node(check.Node).checks, before = checks.get(check.CheckID);
     if (before && before.ModifyIndex > check.ModifyIndex) return;
     if (before && statusOf(before) !== statusOf(check)) {
       this.seen.unshift({ node: check.Node, id: check.CheckID, At: new Date().toISOString(), From: statusOf(before), To: statusOf(check), Reason: check.Output });
@@ -220,9 +204,9 @@ export class Catalog extends EventTarget {
     return found;
   }
 
-  // registered lists a node, with the id "", and its instances as {node, id, service, status}. It ignores markFailed.
+  // registered lists a node, with the id "", and its instances as {node, id, service, status}.
   registered(node) {
-    const causes = causesOn([...node.checks.values()].map((c) => c.committed ?? c));
+    const causes = causesOn(node.checks.values());
     return [{ id: "", service: "" }, ...node.instances.values()].map(({ id, service }) => {
       const cause = worse(causes.get(""), causes.get(id));
       return { node: node.row.Node, id, service, status: cause ? statusOf(cause) : "passing" };

@@ -7,11 +7,11 @@ import { order, rewordFlaky, statusOf } from "./health.js";
 
 const maxTransitions = 20;
 
-// checkStates returns the agent's own state of its checks by ID, or an empty map for another node. Outputs reach the
+// checkStates returns the agent's own state of its checks by ID, or null for another node. Outputs reach the
 // catalog later than statuses do.
 export async function checkStates(app, node) {
   const self = await app.self();
-  if (datacenter || self.Config.NodeName.toLowerCase() !== node.toLowerCase()) return new Map();
+  if (datacenter || self.Config.NodeName.toLowerCase() !== node.toLowerCase()) return null;
   return new Map((await get("/v1/agent/checks/standing")).map((s) => [s.CheckID, s]));
 }
 

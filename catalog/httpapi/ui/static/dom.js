@@ -90,13 +90,23 @@ export function table(caption, titles, rows) {
 // wrapped lets a long name or address in a table take several lines. An empty text leaves its cell empty.
 export function wrapped(text) { return text && h("span", { class: "wrapped" }, text); }
 
-// notice shows a message until the user closes it or another one for the same topic replaces it.
+// notice shows a message until the user closes it or another one for the same topic replaces it. The requests
+// of a page often fail for one reason, so each text is shown once.
 export function notice(topic, text) {
   const box = document.getElementById("notices");
-  for (const old of box.children) if (old.dataset.topic === topic) old.remove();
+  for (const old of [...box.children]) {
+    if (old.dataset.topic === topic || old.firstChild.textContent === text) old.remove();
+  }
   if (!text) return;
   const line = h("p", { "data-topic": topic }, text, h("button", { type: "button", class: "quiet", "aria-label": "Close", click: () => line.remove() }, "✕"));
   box.append(line);
+}
+
+// closeNotices removes the messages of all topics but the given ones.
+export function closeNotices(kept) {
+  for (const line of [...document.getElementById("notices").children]) {
+    if (!kept.includes(line.dataset.topic)) line.remove();
+  }
 }
 
 // question prompts for a line of text, which may be empty. It returns null if the user cancels.

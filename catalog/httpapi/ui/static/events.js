@@ -37,7 +37,12 @@ function authorOf(by) {
   return [token ? `by token ${token}` : by.Key && `by key ${by.Key}`, `from ${by.Address}`, by.Agent && `at ${by.Agent}`].filter(Boolean).join(" ");
 }
 
-// eventList shows events, newest first. set takes them oldest first, with the words that they must contain.
+// eventMatches reports whether the line of an event contains the words.
+export function eventMatches(words, event) {
+  return matches(words, [subjectOf(event), event.Action, rewordFlaky(event.Detail), authorOf(event.By)]);
+}
+
+// eventList shows events, newest first. set takes them oldest first.
 export function eventList() {
   let wanted = [], limit = pageSize;
   const lines = h("ol", { class: "events", "aria-label": "Events" }), none = h("p", { class: "empty", hidden: true });
@@ -59,8 +64,8 @@ export function eventList() {
   }
   return {
     element: h("div", null, lines, none, more),
-    set(events, words, empty) {
-      wanted = events.filter((e) => matches(words, [subjectOf(e), e.Action, rewordFlaky(e.Detail), authorOf(e.By)])).reverse();
+    set(events, empty) {
+      wanted = events.toReversed();
       none.hidden = wanted.length > 0;
       none.textContent = empty;
       draw();

@@ -9,13 +9,22 @@ import { narrow } from "./list.js";
 export class Holds {
   element = h("div", { hidden: true });
   #stop = new AbortController();
+  #all = [];
+  #concerns;
 
-  constructor(app) {
+  // concerns reports whether a hold belongs on the page.
+  constructor(app, concerns = () => true) {
+    this.#concerns = concerns;
+    const update = (holds) => {
+      this.#all = holds ?? [];
+      this.show();
+    };
     // Only servers have the holds. The page already says when they are missing.
-    follow("/v1/holds?stale", this.#stop.signal, (holds) => this.#show(holds ?? []), (error) => app.showError("holds", app.freshness.stale ? null : error));
+    follow("/v1/holds?stale", this.#stop.signal, update, (error) => app.showError("holds", app.freshness.stale ? null : error));
   }
 
-  #show(holds) {
+  show() {
+    const holds = this.#all.filter(this.#concerns);
     this.element.hidden = holds.length === 0;
     redraw(this.element, holds.length > 0 && h("details", { class: "history holds", open: !narrow.matches },
       h("summary", null, `${holds.length} maintenance ${holds.length === 1 ? "hold" : "holds"}`),
@@ -24,6 +33,27 @@ export class Holds {
   }
 
   close() { this.#stop.abort(); }
+}
+
+// isHeld reports whether the catalog has an instance on hold.
+export function isHeld(catalog, { node, id }) {
+  return catalog.nodes.get(node.toLowerCase())?.checks.has(`_service_maintenance:_hold:${id}`) ?? false;
+}
+
+/**
+ * mayHold reports whether a hold names the subject of a page, or may be the reason why one of its instances is held.
+ * The page does not know the zones of instances, so it can list a hold too many.
+ *
+ * @param {{Selection: {Service?: string, Node?: string}}} hold
+ * @param {{service?: string, node?: string}} subject
+ * @param {{service: string, node: string}[]} held
+ * @returns {boolean}
+ */
+export function mayHold({ Selection: { Service, Node } }, { service, node }, held) {
+  const same = (a, b) => Boolean(a) && a.toLowerCase() === b?.toLowerCase();
+  if (same(Service, service) || same(Node, node)) return true;
+
+  return held.some((i) => (!Service || same(Service, i.service)) && (!Node || same(Node, i.node)));
 }
 
 async function lift(hold) {

@@ -43,6 +43,7 @@ export class List {
     this.#explain();
     this.table.setAttribute("aria-rowcount", items.length + 1);
     this.#draw();
+    if (this.#resumeAt) this.resume(...this.#resumeAt);
   }
 
   // move moves the focus by a number of rows. If no row has the focus, it goes to the first.
@@ -58,8 +59,11 @@ export class List {
     this.body.querySelector(`tr[aria-rowindex="${to + 2}"] a`)?.focus({ preventScroll: true });
   }
 
-  // resume restores the scroll position and focuses the row with the key.
+  #resumeAt = null;
+
+  // resume restores the scroll position and focuses the row with the key. If the items are still loading, it does so later.
   resume(top, key) {
+    this.#resumeAt = this.items.length > 0 ? null : [top, key];
     this.element.scrollTop = top;
     this.#draw();
     if (key !== undefined) [...this.body.rows].find((r) => r.dataset.key === key)?.querySelector("a")?.focus({ preventScroll: true });

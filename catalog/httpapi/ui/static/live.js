@@ -15,7 +15,7 @@ function stateOf(catalog, freshness) {
   if (freshness.state === "unknown") return ["stale", "not live", ["The agent does not say whether its data is current."]];
   const leaderless = freshness.state === "leaderless";
   const cause = leaderless ? `This agent knows no leader${datacenter && ` in ${datacenter}`}, so writes fail.` : "The agent's copy of the catalog is out of date.";
-  return ["stale", leaderless ? "no leader" : "not live", [`${cause} The data is from ${clock(freshness.since)}${freshness.failed.size ? ", except for nodes that gossip lists as failed" : ""}. `,
+  return ["stale", leaderless ? "no leader" : "not live", [`${cause} The data is from ${clock(freshness.since)}. `,
     h("a", { href: "#/cluster" }, "Cluster"), " · ", h("a", { href: `docs/fix/runbook.md#${leaderless ? "musternoleader" : "musterstale"}`, target: "_blank" }, "Runbook")]];
 }
 

@@ -17,8 +17,11 @@ export function command(id, on) {
 }
 
 // maintenance returns a button that toggles maintenance on the agent that serves this page. For other agents it shows
-// the CLI command. on is the current state. A button for another target or action is a new one, without the focus.
-export function maintenance(app, node, id, on) {
+// the CLI command. A button for another target or action is a new one, without the focus.
+// ownChecks is the result of checkStates. It comes before the catalog, which cannot change without a leader.
+export function maintenance(app, node, id, ownChecks) {
+  const checks = ownChecks ?? app.catalog.nodes.get(node.toLowerCase()).checks;
+  const on = checks.has(id ? `_service_maintenance:${id}` : "_node_maintenance");
   const key = `${node}/${id}/${on}`;
   if (app.here(node)) return h("button", { key, type: "button", class: "write", disabled: !access.writable, click: () => setMaintenance(id, !on) }, on ? "End maintenance" : "Start maintenance");
   if (!app.catalog.hasAgent(node)) return "";

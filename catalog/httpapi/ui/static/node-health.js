@@ -18,10 +18,10 @@ import { statusOf, worse, worst } from "./health.js";
  *
  * @param {{instances: Map<string, object>, checks: Map<string, object>}} node
  * @param {import("./answers.js").Answers} answers
- * @param {boolean} notReporting whether its agent is alive, and reaches no server
+ * @param {string} agent the state of its agent. Without a leader, only gossip knows that it has failed.
  * @returns {NodeHealth}
  */
-export function nodeHealth(node, answers, notReporting) {
+export function nodeHealth(node, answers, agent) {
   const causes = causesOn(node.checks.values());
   const own = causes.get("");
 
@@ -35,8 +35,8 @@ export function nodeHealth(node, answers, notReporting) {
     else if (answers.whyOut(instance)) counts.out++;
   }
 
-  const warns = counts.failing > 0 || counts.out > 0 || notReporting;
-  const status = worst([own ? statusOf(own) : "passing", warns ? "warning" : "passing"]);
+  const warns = counts.failing > 0 || counts.out > 0 || agent === "not reporting";
+  const status = worst([own ? statusOf(own) : "passing", warns ? "warning" : "passing", agent === "failed" ? "critical" : "passing"]);
   const partlyHeld = status === "passing" && counts.held > 0;
   return { ...counts, status: partlyHeld ? "maintenance" : status, partlyHeld };
 }

@@ -10,6 +10,7 @@ import { badge, facts, h, metadata, redraw, table, coalesce, wrapped } from "./d
 import { endpoint } from "./endpoint.js";
 import { byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
 import { checkIDs, checkList, checkStates } from "./checks.js";
+import { Holds, isHeld, mayHold } from "./holds.js";
 import { hostName, nodeLink } from "./host-name.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -133,7 +134,7 @@ export function nodesPage(app, route) {
   const answers = new Answers(app, () => show());
   function show() {
     const all = [...app.catalog.nodes.values()].map((n) => ({
-      name: n.row.Node, address: n.row.Address, ...nodeHealth(n, answers, peers.isNotReporting(n.row.Node)), instances: n.instances.size,
+      name: n.row.Node, address: n.row.Address, ...nodeHealth(n, answers, peers.state(n.row.Node)), instances: n.instances.size,
       state: peers.state(n.row.Node), rtt: peers.rtt(n.row.Node), self: peers.isSelf(n.row.Node),
     }));
     const near = (n) => (n.self ? -1 : n.rtt ?? Infinity);
@@ -164,16 +165,19 @@ export function nodePage(app, route) {
     timeline.refresh();
   });
   const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])), answers);
-  let drawn = "", known = new Map();
+  const held = () => [...app.catalog.nodes.get(name.toLowerCase())?.instances.values() ?? []].filter((i) => isHeld(app.catalog, i));
+  const holds = new Holds(app, (hold) => mayHold(hold, { node: name }, held()));
+  let drawn = "", known = null;
   const load = coalesce(200, () => checkStates(app, name).then((k) => { known = k; app.showError("checks", null); show(); }, (error) => app.showError("checks", error)));
   function show() {
     const node = app.catalog.nodes.get(name.toLowerCase());
     const checks = app.catalog.checksOf(name, ""), member = peers.members.get(name.toLowerCase());
     const reasons = [...node?.instances.values() ?? []].map((i) => [answers.whyOut(i), answers.claimsOf(i)]);
-    const fingerprint = JSON.stringify([node?.row, reasons, answers.unobservedOn(name), node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
+    const fingerprint = JSON.stringify([node?.row, reasons, answers.unobservedOn(name), node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known?.values() ?? []].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
-    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, answers, peers.isNotReporting(name));
+    holds.show();
+    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, answers, peers.state(name));
     const instances = [...node?.instances.values() ?? []].map((i) => {
       const cause = worse(causes.get(""), causes.get(i.id));
       const status = cause ? statusOf(cause) : "passing";
@@ -189,7 +193,7 @@ export function nodePage(app, route) {
           ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster]]),
         detailsAndMetadata(node.row, checks),
         h("h2", null, "Node checks"), checkList(app, checks, known, answers.unobservedOn(name)),
-        maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
+        maintenance(app, node.row.Node, "", known),
         h("h2", null, `Instances${access.hidden ? " that you may see" : ""} (${instances.length})`),
         table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Why", "wide cause"]], instances.slice(0, 500).map((i) => [instanceStatus(i),
           h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), wrapped(i.service),
@@ -200,7 +204,8 @@ export function nodePage(app, route) {
   }
   show();
   return {
-    title: name, up: app.link("nodes"), element: h("section", null, body, timeline.element), close: () => { peers.close(); answers.close(); load.stop(); timeline.close(); },
+    title: name, up: app.link("nodes"), element: h("section", null, body, holds.element, timeline.element),
+    close: () => { holds.close(); peers.close(); answers.close(); load.stop(); timeline.close(); },
     update(detail) {
       if (!detail.all && !detail.nodes.has(name.toLowerCase())) return;
       show();

@@ -1,5 +1,6 @@
 // What DNS answers to a query, and why.
 
+import { Answers } from "./answers.js";
 import { get } from "./api.js";
 import { detailsSection } from "./details.js";
 import { badge, facts, h, preformatted, redraw, table, coalesce, wrapped } from "./dom.js";
@@ -10,6 +11,7 @@ import { hostName, nodeLink, withHostNames } from "./host-name.js";
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
 const maxWrappedRecords = 50;
 const maxRemarks = 3; // of each kind
+const refreshMs = 10000; // nothing announces that a slow start has advanced, or that a host is out of reach
 
 export function queryPage(app, route) {
   const name = h("input", { id: "filter", value: route.query.get("name") ?? "", placeholder: "web, tag.web.service.consul, node1.node.consul …", autocomplete: "off", autocapitalize: "off", spellcheck: "false" });
@@ -36,6 +38,8 @@ export function queryPage(app, route) {
     }
   }
   const refresh = coalesce(500, load);
+  const answers = new Answers(app, refresh); // the catalog does not change when an instance hangs
+  const timer = setInterval(() => document.hidden || refresh(), refreshMs);
   const submit = (event) => {
     event?.preventDefault();
     query = typed();
@@ -46,7 +50,7 @@ export function queryPage(app, route) {
   tcp.addEventListener("change", submit);
   load();
   return {
-    title: "DNS", close: () => { latest++; refresh.stop(); },
+    title: "DNS", close: () => { latest++; refresh.stop(); answers.close(); clearInterval(timer); },
     element: h("section", null, h("h1", null, "What does DNS answer?"),
       h("form", { class: "tools ask", submit }, h("label", { class: "filter" }, h("span", { class: "hidden" }, "Name"), name, h("kbd", { "aria-hidden": "true" }, "/")),
         h("label", null, "Type ", type), h("label", null, tcp, " over TCP"), h("button", { type: "submit", class: "primary" }, "Ask")), body),
@@ -77,6 +81,12 @@ function recordList(records) {
   return preformatted(records.length <= maxWrappedRecords ? withHostNames(text) : text, { class: "records" });
 }
 
+// checkLine shows a check that counts against an instance. The reason for a hold or maintenance is in its notes.
+function checkLine({ Status, Name, Output, Notes, Type }) {
+  const why = Type === "maintenance" ? Notes || Output : rewordFlaky(Output);
+  return h("p", { class: "against" }, badge(Status), " ", Name, why && h("span", { class: "dim" }, ` ${why}`));
+}
+
 function tagCheckLine({ Tag, Check }) {
   return h("p", { class: "against" }, badge(Check.Status), ` check of the tag ${Tag}`, Check.Output && h("span", { class: "dim" }, ` ${rewordFlaky(Check.Output)}`));
 }
@@ -97,7 +107,7 @@ function lookupDetails(app, n) {
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : nodeLink(app, i.Node),
     [withHostNames([i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`,
       i.PrivatePort && `published only on ${i.PrivatePort}, which other hosts cannot reach`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; ")),
-      i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${rewordFlaky(c.Output)}`))),
+      i.Checks.filter((c) => c.Against).map(checkLine),
       (i.TagChecks ?? []).filter((t) => t.Asked).map(tagCheckLine)],
     wrapped(hostName(i.Node)), wrapped(endpoint(i.Addresses[0] ?? "", i.Port)), i.Weight === null ? "" : String(i.Weight),
   ]);

@@ -4,13 +4,14 @@ import { Answers } from "./answers.js";
 import { get, path, noResults, shownOf } from "./api.js";
 import { claimMark, claimReasons, claimSummary } from "./claims.js";
 import { badge, facts, h, metadata, redraw, tags, coalesce } from "./dom.js";
-import { address, byUrgency, matches, statusOf, validInDNS } from "./health.js";
+import { address, byUrgency, matches, validInDNS } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { detailsSection, indexesOf } from "./details.js";
 import { dnsNameLine } from "./dns-name.js";
 import { endpoint } from "./endpoint.js";
 import { maintenance } from "./maintenance.js";
 import { checkIDs, checkList, checkStates, tagCheckList } from "./checks.js";
+import { Holds, isHeld, mayHold } from "./holds.js";
 import { nodeLink, withHostNames } from "./host-name.js";
 import { settingsOf } from "./instance-facts.js";
 import { instanceName } from "./instance-name.js";
@@ -27,9 +28,10 @@ const maxExplained = 1000; // instances; the explanation of a larger service tak
 const refreshMs = 2000;
 
 export function servicePage(app, route) {
-  const [name, node, id] = route.parts;
+  const [name] = route.parts;
+  let [, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
-  let chosen = null, shown = "", drawn = "", rows = [], known = new Map();
+  let chosen = null, shown = "", drawn = "", rows = [], known = null;
   let details = null; // of the selected instance: its whole row in the catalog, and its source
   let tagChecks = new Map(); // by node and ID, for the instances of this agent that have any
   let sortTags = sharedTagsLast([]);
@@ -51,19 +53,31 @@ export function servicePage(app, route) {
     timeline.refresh();
   });
   const timeline = new Timeline(app, route, { service: name }, present, answers, show), hotspot = h("div");
+  const holds = new Holds(app, (hold) => mayHold(hold, { service: name }, rows.filter((i) => isHeld(app.catalog, i))));
+
+  // Without a choice in the URL, the most urgent instance is selected once. It must not change under the user's hand.
+  let isSettled = false;
+  answers.loaded.then(() => {
+    isSettled = true;
+    show();
+  });
 
   function show() {
     const service = answers.of(app.catalog.services().get(name.toLowerCase()));
     rows = (service?.instances ?? []).map((i) => ({ ...i, name: `${i.node} ${i.id}`, claims: answers.claimsOf(i) }));
     rows.sort((a, b) => claimRank(b) - claimRank(a) || byUrgency(a, b));
     sortTags = sharedTagsLast(rows);
-    chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
+    if (rows.length === 0) [, node, id] = route.parts;
+    if (id === undefined && isSettled && rows.length > 0) ({ node, id } = rows[0]);
+    chosen = rows.find((i) => i.node === node && i.id === id) ?? null;
     redraw(heading, head(app, name, service));
-    const wanted = rows.filter((i) => (!tools.failing || needsAttention(i)) && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
+    const found = rows.filter((i) => matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
+    const wanted = found.filter((i) => !tools.failing || needsAttention(i));
     tools.setCount(shownOf(wanted.length, rows.length, "instances"));
     list.set(wanted);
     redraw(hotspot, claimSummary(answers.claimsIn(name)), hotspotLine(app, rows));
-    timeline.filter(tools.words, tools.failing);
+    timeline.filter(tools.words, tools.failing, tools.words ? found : []);
+    holds.show();
     showChosen();
   }
 
@@ -73,18 +87,19 @@ export function servicePage(app, route) {
 
   function showChosen() {
     const key = chosen ? `${chosen.node}/${chosen.id}` : "";
-    if (key !== shown) { details = null; known = new Map(); if (chosen) load(); }
+    if (key !== shown) { details = null; known = null; if (chosen) load(); }
     shown = key;
     if (!chosen) drawn = "";
+    if (id === undefined && rows.length > 0) return redraw(pane);
     if (!chosen) return redraw(pane, h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
     const checks = app.catalog.checksOf(chosen.node, chosen.id);
     const ofTags = tagChecks.get(key);
     const unobserved = answers.unobservedOn(chosen.node);
-    const fingerprint = JSON.stringify([chosen, details, unobserved, ofTags, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
+    const fingerprint = JSON.stringify([chosen, details, unobserved, ofTags, [...known?.values() ?? []].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
     redraw(pane,
-      h("h2", null, badge(chosen.status), " ", chosen.id),
+      h("h2", null, statusBadge(chosen), " ", chosen.id),
       facts([
         ["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""],
         ["Claim", chosen.claims.length ? claimReasons(chosen.claims) : ""],
@@ -97,7 +112,7 @@ export function servicePage(app, route) {
       h("h3", null, "Checks"),
       checkList(app, checks, known, unobserved),
       ofTags && [h("h3", null, "Checks of tag rules"), tagCheckList(ofTags)],
-      maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)),
+      maintenance(app, chosen.node, chosen.id, known),
       detailsSection([["Instance ID", chosen.id], ...checkIDs(checks), ...indexesOf(details?.row ?? {})]));
   }
 
@@ -147,8 +162,8 @@ export function servicePage(app, route) {
   show();
   explain();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); answers.close(); },
-    element: h("section", { class: "stack" }, heading, dnsName, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); clearInterval(timer); timeline.close(); answers.close(); holds.close(); },
+    element: h("section", { class: "stack" }, heading, dnsName, tools.element, hotspot, holds.element, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
       show();
@@ -167,11 +182,15 @@ function claimRank({ claims }) {
   return claims.some((claim) => claim.Standing === "holder") ? 2 : 1;
 }
 
+// statusBadge shows what DNS makes of an instance, if that is worse than the status of its checks.
+function statusBadge({ status, rating, note }) { return rating ? badge(rating, note.short) : badge(status); }
+
 // statusCell has room for two lines. A claim takes the second one.
-function statusCell({ status, note, claims }, isUnobserved) {
+function statusCell(instance, isUnobserved) {
+  const { rating, note, claims } = instance;
   const health = [
-    badge(status),
-    note && h("span", { class: "dim", title: note.why }, ` ${note.short}`),
+    statusBadge(instance),
+    note && !rating && h("span", { class: "dim", title: note.why }, ` ${note.short}`),
     !note && isUnobserved && h("span", { class: "dim" }, " unprobed"),
   ];
   return claims.length > 0 ? [h("span", { class: "one-line" }, health), claimMark(claims)] : health;

@@ -5,6 +5,7 @@ import { shownOf } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, h, redraw, tags } from "./dom.js";
 import { firstService } from "./first.js";
+import { FormerServices } from "./former-services.js";
 import { healthyOf, byUrgency, matches } from "./health.js";
 import { Holds } from "./holds.js";
 import { List } from "./list.js";
@@ -26,7 +27,7 @@ export function servicesPage(app, route) {
   });
   const tools = toolbar(app, route, { placeholder: "name, tag or node", failing: "Failing only", change: show });
   const first = h("div"), since = new Since(app, () => show()), holds = new Holds(app);
-  const answers = new Answers(app, show);
+  const answers = new Answers(app, show), former = new FormerServices(app);
   function show() {
     const services = app.catalog.services(), all = [...services.values()].map((s) => answers.of(s));
     redraw(first, firstService(services), hotspotLine(app, all.flatMap((s) => s.instances)));
@@ -38,9 +39,10 @@ export function servicesPage(app, route) {
     const counts = [shownOf(wanted.length, all.length, "services"), down && `${down} without a healthy instance`, held && `${held} in maintenance`];
     tools.setCount(counts.filter(Boolean).join(", "));
     list.set(wanted);
+    former.show(words, services);
   }
   show();
-  return { title: "Services", element: h("section", { class: "fill" }, h("h1", null, "Services"), tools.element, first, holds.element, list.element), list,
+  return { title: "Services", element: h("section", { class: "fill" }, h("h1", null, "Services"), tools.element, first, holds.element, former.element, list.element), list,
     update: (detail) => { show(); if (detail.all) since.refresh(); }, close: () => { list.close(); since.close(); holds.close(); answers.close(); } };
 }
 

@@ -1,16 +1,15 @@
 // Sessions, and the locks they hold.
 
-import { access, find, follow, get, noResults, path, shownOf, write } from "./api.js";
+import { access, follow, path, shownOf, write } from "./api.js";
 import { detailsSection, indexesOf } from "./details.js";
-import { confirm, h, notice, redraw, table } from "./dom.js";
+import { confirm, h, notice, redraw } from "./dom.js";
 import { matches } from "./health.js";
 import { nodeLink } from "./host-name.js";
 import { List } from "./list.js";
-import { lockHolder, sessionName } from "./lock-holder.js";
+import { sessionName } from "./lock-holder.js";
+import { Locks } from "./locks.js";
 import { may } from "./permission.js";
 import { toolbar } from "./toolbar.js";
-
-const maxKeys = 5000; // most keys that are searched for locks automatically
 
 export function sessionsPage(app, route) {
   const stop = new AbortController();
@@ -21,7 +20,8 @@ export function sessionsPage(app, route) {
     columns: [{ title: "Session" }, { title: "Node", class: "wide" }, { title: "Ends", class: "wide ends" },
       { title: "Its keys are then", class: "wide" }, { title: "Action", class: "action" }],
     cells: (s) => [
-      h("a", { href: app.link("sessions", s.ID), "aria-current": s.ID === marked ? "true" : null }, sessionName(s)),
+      [h("a", { href: app.link("sessions", s.ID), "aria-current": s.ID === marked ? "true" : null }, sessionName(s)),
+        h("span", { class: "dim" }, ` ${locks.heldBy(s.ID)}`)],
       nodeLink(app, s.Node),
       endText(s),
       s.Behavior === "delete" ? "deleted" : "released",
@@ -29,7 +29,7 @@ export function sessionsPage(app, route) {
     ],
   });
   const tools = toolbar(app, route, { placeholder: "name, id or node", change: show });
-  const locks = lockFinder(app, () => sessions ?? []);
+  const locks = new Locks(app, () => sessions ?? [], show);
   const details = h("div");
   function show() {
     if (!sessions) return;
@@ -54,10 +54,10 @@ export function sessionsPage(app, route) {
       await write("PUT", path("/v1/session/destroy/", s.ID));
     } catch (error) { notice("sessions", `Not ended: ${error.message}`); }
   }
-  follow("/v1/session/list", stop.signal, (found) => { sessions = found ?? []; show(); loadPermissions(); locks.search(); }, (error) => app.showError("sessions", error));
+  follow("/v1/session/list", stop.signal, (found) => { sessions = found ?? []; show(); loadPermissions(); locks.show(); }, (error) => app.showError("sessions", error));
   access.addEventListener("change", show, { signal: stop.signal });
   return {
-    title: "Sessions", list, close: () => { stop.abort(); list.close(); }, update() {},
+    title: "Sessions", list, close: () => { stop.abort(); list.close(); locks.close(); }, update() {},
     element: h("section", { class: "fill" }, h("h1", null, "Sessions"), tools.element, list.element, details, locks.element),
   };
 }
@@ -69,28 +69,4 @@ function endText({ TTL, NodeChecks, ServiceChecks }) {
 
   const causes = [watched.length > 0 && `if ${watched.join(" or ")} fails`, TTL && `if not renewed within ${TTL}`];
   return causes.filter(Boolean).join(", or ") || "only on request";
-}
-
-// lockFinder shows which keys are locked. Keys are not watched: it searches when sessions change, or on request.
-// sessions returns those that the page knows.
-function lockFinder(app, sessions) {
-  const prefix = h("input", { id: "lock-prefix", autocomplete: "off", spellcheck: "false", placeholder: "all keys" });
-  const body = h("div", { "aria-live": "polite" });
-  async function search(requested) {
-    try {
-      const under = encodeURIComponent(prefix.value);
-      const keys = await find(`/v1/kv/${under}?keys`) ?? [];
-      if (keys.length > maxKeys && !requested) return redraw(body, h("p", { class: "empty" }, `There are ${keys.length} keys. Enter a prefix to search.`));
-      const held = keys.length ? (await get(`/v1/kv/${under}?recurse`)).filter((k) => k.Session) : [];
-      const byID = new Map(sessions().map((s) => [s.ID, s]));
-      redraw(body, held.length === 0 ? h("p", { class: "empty" }, noResults("No key is locked.")) : table("Locked keys", ["Key", "Held by"], held.slice(0, 500).map((k) => [
-        h("a", { href: app.key(k.Key) }, k.Key), lockHolder(app, k.Session, byID.get(k.Session))])));
-    } catch (error) { app.showError("locks", error); }
-  }
-  return {
-    search: () => search(false),
-    element: h("div", { class: "locks" }, h("h2", null, "Locks"),
-      h("form", { class: "tools", submit: (event) => { event.preventDefault(); search(true); } },
-        h("label", { for: "lock-prefix" }, "Under prefix"), prefix, h("button", { type: "submit" }, "Search")), body),
-  };
 }

@@ -2,7 +2,7 @@
 
 import { noResults, request } from "./api.js";
 import { clock, coalesce, h, instanceID } from "./dom.js";
-import { eventList } from "./events.js";
+import { eventList, eventMatches } from "./events.js";
 import { ago, compare, matches } from "./health.js";
 import { instanceName } from "./instance-name.js";
 import { List } from "./list.js";
@@ -22,6 +22,7 @@ export class Timeline {
   #past = null; // {history, rows, from, to}
   #words = "";
   #failing = false;
+  #found = new Set(); // subject keys
   #events = eventList();
   #note = h("p", { class: "dim", role: "status" }, "Loading…");
   #axis = h("span", { class: "axis" });
@@ -62,10 +63,13 @@ export class Timeline {
   // refresh reads the timeline again soon.
   refresh() { this.#later(); }
 
-  // filter keeps the strips and events that contain the words. failing keeps only strips with a bad span.
-  filter(words, failing) {
-    if (words === this.#words && failing === this.#failing) return;
-    [this.#words, this.#failing] = [words, failing];
+  // filter keeps the strips and events that contain the words, and those of the instances that the page has found by
+  // them. failing keeps only strips with a bad span.
+  filter(words, failing, instances) {
+    const found = new Set(instances.map((i) => subjectKey(i.node, i.id)));
+    if (words === this.#words && failing === this.#failing && found.symmetricDifference(this.#found).size === 0) return;
+
+    [this.#words, this.#failing, this.#found] = [words, failing, found];
     if (this.#past) this.#show();
   }
 
@@ -118,8 +122,13 @@ export class Timeline {
       ends < to && `It is known only until ${clock(ends, true)}, when ${history.Server} last had a leader.`].filter(Boolean).join(" "));
     this.body.hidden = false;
     this.#axis.replaceChildren(...[from, (from + to) / 2, to].map((at) => h("span", null, clock(at))));
-    this.list.set(rows.filter((r) => (!this.#failing || troubleOf(r).length > 0) && matches(this.#words, [r.id, r.node])));
-    this.#events.set(history.Events, this.#words, noResults(this.#words ? "No event matches." : "No events in this range."));
+
+    const found = rows.filter((r) => this.#found.has(subjectKey(r.node, r.id)) || matches(this.#words, [r.id, r.node]));
+    this.list.set(found.filter((r) => !this.#failing || troubleOf(r).length > 0));
+
+    const isAboutFound = (e) => e.Kind === "instance" && this.#found.has(subjectKey(e.Node ?? "", e.Name));
+    const events = history.Events.filter((e) => isAboutFound(e) || eventMatches(this.#words, e));
+    this.#events.set(events, noResults(this.#words ? "No event matches." : "No events in this range."));
   }
 
   #say(look, text) {

@@ -25,14 +25,15 @@ export function storeToken(next) {
  * submitToken stores a token that the user has typed.
  *
  * @param {string} typed
+ * @param {() => boolean} [mayReload] lets the user cancel
  * @returns {string} why the token cannot be stored, or ""
  */
-export function submitToken(typed) {
+export function submitToken(typed, mayReload = () => true) {
   const text = typed.trim();
   if (!/^[!-~]+$/.test(text)) return "A token has no spaces and no accented letters.";
 
   try {
-    storeToken(text);
+    if (mayReload()) storeToken(text);
     return "";
   } catch {
     return "This browser does not store data for the page, so it cannot keep a token.";

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/miekg/dns"
+
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/health"
@@ -34,9 +36,13 @@ type Explainer struct {
 	Files         *configfiles.Status
 }
 
-// Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain.
+// Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain. With the type
+// PTR, an IP address is short for its reverse name.
 func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
 	cfg := x.Node.Config()
+	if reverse, err := dns.ReverseAddr(name); err == nil && strings.EqualFold(qtype, "PTR") {
+		name = reverse
+	}
 	if !strings.Contains(name, ".") {
 		name += ".service." + cfg.DNS.Domain
 	}
