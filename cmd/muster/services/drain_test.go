@@ -11,7 +11,9 @@ import (
 )
 
 // withoutDNS adds the lookups of -service and of a last instance to an example. The agent denies them, or has no services.
-func withoutDNS(e consoletest.Example) consoletest.Example { return withTargetLookup(withLastInstanceLookup(e)) }
+func withoutDNS(e consoletest.Example) consoletest.Example {
+	return withTargetLookup(withLastInstanceLookup(e))
+}
 
 // withTargetLookup adds the request that asks whether the value of -service is an ID.
 func withTargetLookup(e consoletest.Example) consoletest.Example {
