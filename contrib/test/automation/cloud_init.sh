@@ -20,7 +20,7 @@ cloud1_serves() {
 
 resolve_at_cloud1() { on cloud1 getent ahostsv4 "$1" | awk '$2 == "STREAM" {print $1}'; }
 enrolment_log() { on cloud1 journalctl -u muster-enroll -u muster-return; }
-cloud1_is_revoked() { on server2 muster host list | has '^cloud1 .*revoked'; }
+cloud1_is_revoked() { on server2 muster host list | has '^cloud1 .*revoked.* 20s$'; } # its earlier keys are revoked already
 
 # invite_cloud1 FLAG...: gives the running host another invitation.
 invite_cloud1() { on server2 muster invite create -service web "$@" | podman exec -i cloud1 sh -c 'cat >/etc/muster-invitation'; }
