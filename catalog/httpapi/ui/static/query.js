@@ -68,7 +68,7 @@ function explanation(app, e) {
     !forwarded && e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
     sections.map(([title, records]) => [h("h2", null, title), recordList(records)]),
     e.Names.map((n) => lookupDetails(app, n)),
-    e.Recursors.length > 0 && h("p", null, `${e.Forwarding?.Name ?? "The rest"} is forwarded to ${e.Recursors.join(", ")}.`),
+    e.Recursors.length > 0 && h("p", null, e.Forwarding ? hostName(e.Forwarding.Name) : "The rest", ` is forwarded to ${e.Recursors.join(", ")}.`),
     h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by `,
       hostName(e.Agent.Node), `, whose catalog was last current ${duration(e.Agent.Age)} ago.`),
     detailsSection([["Catalog index", e.Agent.Index]]),
