@@ -93,7 +93,7 @@ try {
   const healthy = await Agent.start("127.61.7.23", { node_name: "app1", dns_config: { only_passing: true } });
   agents.push(healthy);
   await run(browser, nodes, { agent: healthy });
-  const changing = await Agent.start("127.61.7.24", { node_name: "app1" });
+  const changing = await Agent.start("127.61.7.41", { node_name: "app1" });
   agents.push(changing);
   await run(browser, keySaves.steps, { agent: changing }, expected);
   await run(browser, inDNS, { agent: changing });

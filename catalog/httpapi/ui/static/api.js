@@ -55,14 +55,15 @@ let stale = false;
 // readStale makes all reads accept old data, or ends that. Without a leader, other reads wait and then fail.
 export function readStale(on) { stale = on; }
 
-// request sends a request with the page's token. It throws on a failure status other than expected.
+// request sends a request with the page's token. It throws on a failure status other than expected. With
+// options.mayBePartial, it says nothing about the page if ACLs hide a part of the result.
 export async function request(path, options, expected) {
   if (stale && !options?.method && !/[?&]stale\b/.test(path)) path += `${path.includes("?") ? "&" : "?"}stale`;
   const response = await fetch(inDatacenter(path), { ...options, headers: headers() }).catch((error) => {
     throw options?.signal?.aborted ? error : new Error("No answer from the agent.", { cause: error });
   });
   if (response.headers.get("X-Consul-Default-ACL-Policy") === "deny") setAccess("acl", true);
-  if (hides(response.headers, hasToken)) noteHidden(path);
+  if (!options?.mayBePartial && hides(response.headers, hasToken)) noteHidden(path);
   if (response.ok || response.status === expected) return response;
   const refused = new Refused(response.status, (await response.text()).slice(0, 300).trim());
   if (refused.byToken) setAccess("acl", true);

@@ -1,6 +1,6 @@
 // Finds the services that have no instance now, but a history.
 
-import { get } from "./api.js";
+import { request } from "./api.js";
 import { h, redraw } from "./dom.js";
 import { matches } from "./health.js";
 
@@ -36,7 +36,8 @@ export class FormerServices {
   async #load() {
     this.#loadedAt = Date.now();
     try {
-      const { Events } = await get("/v1/history?since=168h&limit=5000");
+      const response = await request("/v1/history?since=168h&limit=5000", { mayBePartial: true }); // it also has keys and tokens
+      const { Events } = await response.json();
       const names = (Events ?? []).filter((event) => event.Service).map((event) => event.Service.toLowerCase());
       this.#names = [...new Set(names)].sort();
       this.show(this.#words, this.#present);
