@@ -327,3 +327,15 @@ func (l *lookup) untraced() *lookup {
 	c.trace, c.step = nil, nil
 	return &c
 }
+
+// ExpandName turns what a person has typed into a name. A name without a dot is short for a service in the domain. With
+// the type PTR, an IP address is short for its reverse name.
+func ExpandName(typed, qtype, domain string) string {
+	if reverse, err := dns.ReverseAddr(typed); err == nil && strings.EqualFold(qtype, "PTR") {
+		return reverse
+	}
+	if !strings.Contains(typed, ".") {
+		return typed + ".service." + domain
+	}
+	return typed
+}

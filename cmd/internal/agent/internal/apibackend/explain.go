@@ -3,9 +3,6 @@ package apibackend
 import (
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/miekg/dns"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -36,17 +33,10 @@ type Explainer struct {
 	Files         *configfiles.Status
 }
 
-// Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain. With the type
-// PTR, an IP address is short for its reverse name.
+// Explain implements httpapi.Explainer. It takes the short names of [resolve.ExpandName].
 func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {
 	cfg := x.Node.Config()
-	if reverse, err := dns.ReverseAddr(name); err == nil && strings.EqualFold(qtype, "PTR") {
-		name = reverse
-	}
-	if !strings.Contains(name, ".") {
-		name += ".service." + cfg.DNS.Domain
-	}
-	q, err := resolve.NewQuestion(name, qtype, !tcp)
+	q, err := resolve.NewQuestion(resolve.ExpandName(name, qtype, cfg.DNS.Domain), qtype, !tcp)
 	if err != nil {
 		return api.Explanation{}, err
 	}
