@@ -24,9 +24,9 @@ const everyServiceField = `"Tags": ["a"], "Address": "192.0.2.1", "Meta": {"k": 
 var otherServiceFields = []string{
 	"Node", "ID", "Name", "CreateIndex", "ModifyIndex", // they identify the row
 	"Check", "Checks", "Token", // no instance has them
-	"TagRules",  // the API prints the tags that they give
-	"Mesh",      // its fields are members of the service, and some exclude a port
-	"Container", // only the agent knows it
+	"TagRules",             // the API prints the tags that they give
+	"Mesh",                 // its fields are members of the service, and some exclude a port
+	"Container", "Crashed", // only the agent knows them
 }
 
 func TestEveryServiceFieldIsInTheSample(t *testing.T) {

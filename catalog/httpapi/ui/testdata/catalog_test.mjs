@@ -17,7 +17,7 @@ globalThis.addEventListener = () => {};
 globalThis.fetch = async (path) => {
   asked.push(path);
   await answering;
-  return { ok: true, headers: new Headers(), json: async () => structuredClone(answers[path.split("?")[0]]) };
+  return Response.json(answers[path.split("?")[0]]);
 };
 class Source extends EventTarget {
   constructor(url) { super(); this.url = url; sources.push(this); }
