@@ -138,16 +138,26 @@ func TestKVExportAndImport(t *testing.T) {
 	}
 ]
 `
-	both := map[string]string{"PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": "200 true"}
+	const (
+		together = `PUT /v1/txn <- [{"KV":{"Verb":"set","Key":"web/a","Value":"dGVzdA==","Flags":7}},{"KV":{"Verb":"set","Key":"web/b"}}]`
+		alone    = "\nPUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b"
+		imported = "Imported: web/a\nImported: web/b\n"
+	)
+	afterRefusal := func(second string) map[string]string {
+		return map[string]string{"PUT /v1/txn": "403 denied", "PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": second}
+	}
 	for _, e := range []consoletest.Example{
 		{Args: "kv export web", Responses: map[string]string{"GET /v1/kv/web?recurse=": "200 [" + pairA + `,{"Key":"web/b","Value":null,"LockIndex":3,"Session":"abc"}]`},
 			Requests: "GET /v1/kv/web?recurse=", Stdout: exported},
 		{Args: "kv export", Responses: map[string]string{"GET /v1/kv/?recurse=": "404 "}, Requests: "GET /v1/kv/?recurse=", Stdout: "[]\n"},
-		{Args: "kv import -", Stdin: exported, Responses: both, Requests: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\nImported: web/b\n"},
+		{Args: "kv import -", Stdin: exported, Responses: map[string]string{"PUT /v1/txn": "200 {}"}, Requests: together, Stdout: imported},
+		{Args: "kv import -", Stdin: exported, Responses: afterRefusal("200 true"), Requests: together + alone, Stdout: imported},
 		{Args: "kv import -prefix /old/ -", Stdin: `[{"key":"k/","flags":0,"value":"dg=="}]`, Responses: map[string]string{"PUT /v1/kv/old/k/": "200 true"},
 			Requests: "PUT /v1/kv/old/k/ <- v", Stdout: "Imported: old/k/\n"},
-		{Args: "kv import -", Stdin: exported, Responses: map[string]string{"PUT /v1/kv/web/a?flags=7": "200 true", "PUT /v1/kv/web/b": "503 no leader"},
-			Requests: "PUT /v1/kv/web/a?flags=7 <- test\nPUT /v1/kv/web/b", Stdout: "Imported: web/a\n", Code: 1, Stderr: "import web/b (1 of 2 keys are written)"},
+		{Args: "kv import -", Stdin: exported, Responses: afterRefusal("403 denied"), Requests: together + alone,
+			Stdout: "Imported: web/a\n", Code: 1, Stderr: "import web/b (1 of 2 keys are known to be written)"},
+		{Args: "kv import -", Stdin: exported, Responses: map[string]string{"PUT /v1/txn": "503 no leader"}, Requests: together,
+			Code: 1, Stderr: "import web/a (0 of 2 keys are known to be written)"},
 		{Args: "kv import -", Stdin: `[{"key":"a","value":"dg=="},{"value":"dg=="}]`, Code: 1, Stderr: "entry 2 has no key"},
 		{Args: "kv import -", Stdin: `[{"key":"a","value":"?"}]`, Code: 1, Stderr: "not what kv export prints"},
 		{Args: "kv import", Code: 2, Stderr: "the data (JSON, @FILE or -) is missing"},

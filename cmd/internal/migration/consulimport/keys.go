@@ -8,12 +8,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/command"
 	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/migration/consuldata"
@@ -44,7 +42,7 @@ func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	batches := batchesOf(free)
+	batches := client.KeyBatches(free)
 	rows := parallel.Map(len(batches), Conns, func(n int) []Row {
 		rows, err := p.planBatch(ctx, batches[n])
 		if err != nil {
@@ -54,23 +52,6 @@ func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	})
 	p.Rows = append(p.Rows, slices.Concat(rows...)...)
 	return context.Cause(ctx)
-}
-
-// maxBatchBytes bounds the values that one read is expected to return.
-const maxBatchBytes = 128 << 10
-
-// batchesOf splits keys into reads. A name that JSON cannot hold is read alone.
-func batchesOf(keys []*api.Pair) (batches [][]*api.Pair) {
-	size := 0
-	for i, key := range keys {
-		size += len(key.Key) + len(key.Value)
-		if last := len(batches) - 1; last >= 0 && size <= maxBatchBytes && len(batches[last]) < command.MaxTxnOps && utf8.ValidString(key.Key) && utf8.ValidString(keys[i-1].Key) {
-			batches[last] = append(batches[last], key)
-		} else {
-			batches, size = append(batches, []*api.Pair{key}), len(key.Key)+len(key.Value)
-		}
-	}
-	return batches
 }
 
 // planBatch plans some keys. If muster does not return them together, it reads each alone, which tells why.
@@ -127,20 +108,42 @@ func (p *Plan) readKey(ctx context.Context, key string) (*api.Pair, error) {
 
 // planKey plans one key. is may be nil. The write fails if the key changes meanwhile, which includes a new lock.
 func (p *Plan) planKey(want, is *api.Pair) Row {
-	unchanged := client.Write{CAS: true}
+	pair := &api.Pair{Key: want.Key, Value: want.Value, Flags: want.Flags}
 	write := func(ctx context.Context) error {
-		written, err := p.muster.SetKey(ctx, want.Key, want.Value, want.Flags, unchanged)
+		written, err := p.muster.SetKey(ctx, pair.Key, pair.Value, pair.Flags, client.Write{CAS: true, Index: pair.ModifyIndex})
 		if err == nil && !written {
 			return errChanged
 		}
 		return err
 	}
 	if is == nil {
-		return Row{Kind: keyKind, Name: want.Key, Outcome: Added, write: write}
+		return Row{Kind: keyKind, Name: want.Key, Outcome: Added, write: write, pair: pair}
 	}
-	unchanged.Index = is.ModifyIndex
-	if same := is.Flags == want.Flags && bytes.Equal(is.Value, want.Value); same || is.Session == "" {
-		return p.replacement(keyKind, want.Key, same, write)
+
+	same := is.Flags == want.Flags && bytes.Equal(is.Value, want.Value)
+	if !same && is.Session != "" {
+		return Row{Kind: keyKind, Name: want.Key, Outcome: Differs, Reason: "a session holds its lock in muster"}
 	}
-	return Row{Kind: keyKind, Name: want.Key, Outcome: Differs, Reason: "a session holds its lock in muster"}
+
+	pair.ModifyIndex = is.ModifyIndex
+	row := p.replacement(keyKind, want.Key, same, write)
+	row.pair = pair
+	return row
+}
+
+// keyGroups splits the rows of keys into groups that fit in one transaction.
+func keyGroups(rows []*Row) (groups [][]*Row) {
+	for _, batch := range client.KeyBatches(pairsOf(rows)) {
+		groups = append(groups, rows[:len(batch)])
+		rows = rows[len(batch):]
+	}
+	return groups
+}
+
+func pairsOf(rows []*Row) []*api.Pair {
+	pairs := make([]*api.Pair, len(rows))
+	for i, r := range rows {
+		pairs[i] = r.pair
+	}
+	return pairs
 }

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"slices"
 
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
@@ -66,6 +67,7 @@ type Row struct {
 	Reason  string `json:",omitempty"`
 
 	write writeFunc // nil: nothing to write
+	pair  *api.Pair // what the write of a key stores, with the ModifyIndex that it expects
 }
 
 type writeFunc func(context.Context) error
@@ -160,10 +162,17 @@ var errChanged = errors.New("it changed in muster during the import, or the toke
 func (p *Plan) Apply(ctx context.Context, done func()) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
 	for _, kind := range Kinds {
-		parallel.For(len(p.Rows), Conns, func(i int) {
-			if r := &p.Rows[i]; r.Kind == kind && r.write != nil {
-				if err := r.apply(ctx); err != nil {
+		groups := p.groupsToWrite(kind)
+		parallel.For(len(groups), Conns, func(n int) {
+			together, groupErr := p.writeTogether(ctx, groups[n])
+			for _, r := range groups[n] {
+				err := groupErr
+				if err == nil && !together {
+					err = r.writeAlone(ctx)
+				}
+				if err := r.fail(err); err != nil {
 					stop(fmt.Errorf("%s %q: %w", r.Kind, r.Name, err))
 				}
 				done()
@@ -173,13 +182,35 @@ func (p *Plan) Apply(ctx context.Context, done func()) error {
 	return context.Cause(ctx)
 }
 
-// apply writes a row. It returns an error only if the failure is not about this row.
-func (r *Row) apply(ctx context.Context) error {
-	err := ctx.Err()
-	if err == nil {
-		err = r.write(ctx)
+// groupsToWrite returns the rows of a kind that have a write. Only keys share a group.
+func (p *Plan) groupsToWrite(kind string) [][]*Row {
+	var rows []*Row
+	for i := range p.Rows {
+		if r := &p.Rows[i]; r.Kind == kind && r.write != nil {
+			rows = append(rows, r)
+		}
 	}
-	return r.fail(err)
+
+	if kind == keyKind {
+		return keyGroups(rows)
+	}
+	return slices.Collect(slices.Chunk(rows, 1))
+}
+
+// writeTogether writes a group of keys in one transaction. If it returns false and no error, each row must be written
+// alone, so that only the rows at fault are left out.
+func (p *Plan) writeTogether(ctx context.Context, rows []*Row) (bool, error) {
+	if len(rows) == 1 || ctx.Err() != nil {
+		return false, nil
+	}
+	return p.muster.SetKeys(ctx, pairsOf(rows), client.Write{CAS: true})
+}
+
+func (r *Row) writeAlone(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return r.write(ctx)
 }
 
 // fail records the error of a request, which may be nil. It returns an error that is not about this row.

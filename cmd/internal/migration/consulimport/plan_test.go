@@ -2,6 +2,7 @@ package consulimport
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"strings"
@@ -14,9 +15,15 @@ import (
 	"muster/cmd/internal/migration/consuldata"
 )
 
-// The name of each key is the agent's response to its write. The tests of the command use a real agent.
+// The agent refuses transactions, and the name of each key is its response to that key's own write. The tests of the
+// command use a real agent.
 func TestApply(t *testing.T) {
 	agent := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/txn" {
+			w.WriteHeader(http.StatusConflict)
+			return
+		}
+
 		var status int
 		var body string
 		if _, err := fmt.Sscanf(path.Base(r.URL.Path), "%d %s", &status, &body); err != nil {
@@ -60,17 +67,41 @@ func TestApply(t *testing.T) {
 	}
 }
 
-func TestBatchesOfKeys(t *testing.T) {
-	keys := []*api.Pair{{Key: "a"}, {Key: "b"}, {Key: "c\xff"}, {Key: "d"}, {Key: "e", Value: make([]byte, maxBatchBytes)}}
-	for range 130 {
-		keys = append(keys, &api.Pair{Key: "f"})
-	}
-	var sizes []int
-	for _, batch := range batchesOf(keys) {
-		sizes = append(sizes, len(batch))
-	}
-	if got, want := fmt.Sprint(sizes), "[2 1 1 1 128 2]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+func TestKeysAreWrittenInTransactions(t *testing.T) {
+	const ops = `[{"KV":{"Verb":"cas","Key":"new","Value":"MQ==","Flags":7}},{"KV":{"Verb":"cas","Key":"changed","Value":"Mg==","Index":5}}]`
+	for name, c := range map[string]struct {
+		status int
+		want   string
+	}{
+		"it succeeds":            {http.StatusOK, "added replaced same"},
+		"its outcome is unknown": {http.StatusInternalServerError, "pending pending same"},
+	} {
+		var requests []string
+		muster, err := client.New(client.Config{Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			requests = append(requests, r.URL.Path+" "+string(body))
+			w.WriteHeader(c.status)
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &Plan{muster: muster, opts: Options{Overwrite: true}}
+		p.Rows = []Row{
+			p.planKey(&api.Pair{Key: "new", Value: []byte("1"), Flags: 7, ModifyIndex: 99}, nil),
+			p.planKey(&api.Pair{Key: "changed", Value: []byte("2"), ModifyIndex: 99}, &api.Pair{Key: "changed", ModifyIndex: 5}),
+			p.planKey(&api.Pair{Key: "same"}, &api.Pair{Key: "same", ModifyIndex: 6}),
+		}
+
+		err = p.Apply(t.Context(), func() {})
+		if (err == nil) != (c.status == http.StatusOK) {
+			t.Errorf("%s: error %v", name, err)
+		}
+		if got := fmt.Sprintf("%s %s %s", p.Rows[0].Outcome, p.Rows[1].Outcome, p.Rows[2].Outcome); got != c.want {
+			t.Errorf("%s: the outcomes are %s, want %s", name, got, c.want)
+		}
+		if got := strings.Join(requests, "\n"); got != "/v1/txn "+ops {
+			t.Errorf("%s: want one transaction that expects muster's indexes, got:\n%s", name, got)
+		}
 	}
 }
 
