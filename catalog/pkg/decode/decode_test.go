@@ -91,6 +91,7 @@ func TestDecodeProblems(t *testing.T) {
 		{"unknown key", "{\n  \"prot\": 1}", `f.json:2:3: prot: unknown key, did you mean "port"?`},
 		{"unknown alias", `{"inner":{"howmani":1}}`, `f.json:1:11: inner.howmani: unknown key, did you mean "how_many"?`},
 		{"unknown and far", `{"frobnicate":1}`, `f.json:1:2: frobnicate: unknown key`},
+		{"columns count characters", "{\"node_name\":\"é€\",\n\"meta\":{\"😀\":\"ü\"},\"frobnicate\":1}", `f.json:2:18: frobnicate: unknown key`},
 		{"unknown and odd", "{\"a\\nb\":1}", `f.json:1:2: "a\nb": unknown key`},
 		{"hidden key", `{"hidden":1,"skipped":1}`, "f.json:1:2: hidden: unknown key\nf.json:1:13: skipped: unknown key"},
 		{"twice", "{\"port\":1,\n\"PORT\":2}", `f.json:2:1: port: is given twice, first at 1:2`},

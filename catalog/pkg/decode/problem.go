@@ -75,14 +75,23 @@ func (p Problems) Err() error {
 type lines struct {
 	text   []byte
 	begins []int // offsets
+
+	// inner has the offsets of the bytes that continue a character. Programs write a whole document on one line, so
+	// counting the characters before each value would take quadratic time.
+	inner []int
 }
 
 func newLines(text []byte) lines {
 	l := lines{text: text, begins: []int{0}}
-	for i, c := range text {
+	for offset := 0; offset < len(text); {
+		c, width := utf8.DecodeRune(text[offset:])
 		if c == '\n' {
-			l.begins = append(l.begins, i+1)
+			l.begins = append(l.begins, offset+1)
 		}
+		for i := 1; i < width; i++ {
+			l.inner = append(l.inner, offset+i)
+		}
+		offset += width
 	}
 	return l
 }
@@ -90,8 +99,10 @@ func newLines(text []byte) lines {
 // at returns the line and column of a byte offset, both from 1. Columns count characters.
 func (l lines) at(offset int) (line, column int) {
 	i := sort.SearchInts(l.begins, offset+1) - 1
-	return i + 1, utf8.RuneCount(l.text[l.begins[i]:min(offset, len(l.text))]) + 1
+	return i + 1, l.charactersBefore(min(offset, len(l.text))) - l.charactersBefore(l.begins[i]) + 1
 }
+
+func (l lines) charactersBefore(offset int) int { return offset - sort.SearchInts(l.inner, offset) }
 
 // path locates a value in a document, in three forms.
 type path struct {
