@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"math"
+	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -67,6 +68,7 @@ var httpCodes = []int{200, 204, 304, 307, 400, 403, 404, 405, 409, 413, 421, 429
 // sixth of an idle client's heap, so those exist only during a scrape.
 type requests struct {
 	series *prometheus.Desc
+	unused bool // see [Registry.ExportUnused]
 
 	mu     sync.RWMutex
 	routes map[string][]atomic.Uint64 // by template: one counter per entry of httpCodes, and one for other codes
@@ -106,13 +108,24 @@ func (r *requests) Collect(out chan<- prometheus.Metric) {
 	defer r.mu.RUnlock()
 	for template, counters := range r.routes {
 		for i := range counters {
+			// Nearly all of these counters are zero, and building them only for dropUnused would take most of a scrape's time.
+			count := counters[i].Load()
+			if count == 0 && !r.unused && !isScrape(template, i) {
+				continue
+			}
+
 			code := "other"
 			if i < len(httpCodes) {
 				code = strconv.Itoa(httpCodes[i])
 			}
-			out <- prometheus.MustNewConstMetric(r.series, prometheus.CounterValue, float64(counters[i].Load()), template, code)
+			out <- prometheus.MustNewConstMetric(r.series, prometheus.CounterValue, float64(count), template, code)
 		}
 	}
+}
+
+// isScrape reports whether a route's ith counter is that of successful scrapes, which is in fromStart.
+func isScrape(template string, i int) bool {
+	return template == "/metrics" && i == slices.Index(httpCodes, http.StatusOK)
 }
 
 // ACL counts requests that ACLs refuse.

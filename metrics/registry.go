@@ -134,7 +134,10 @@ func (r *Registry) LimitNames(n int) { r.maxNames = n }
 func (r *Registry) BeforeGather(f func()) { r.before = append(r.before, f) }
 
 // ExportUnused exports all combinations of labels, also those that have counted nothing. Call it before the first scrape.
-func (r *Registry) ExportUnused() { r.unused = true }
+func (r *Registry) ExportUnused() {
+	r.unused = true
+	r.HTTP.requests.unused = true
+}
 
 // gatherer runs the BeforeGather functions and then collects the series.
 func (r *Registry) gatherer() prometheus.Gatherer {
