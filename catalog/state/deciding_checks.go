@@ -108,3 +108,20 @@ func (t *tables) decidingChecksBesides(node, owner string, ignored []string) (ch
 	}
 	return checks
 }
+
+// checkRowsIn returns the checks with a status, or all checks for "any", sorted by node and ID. Programs that watch the
+// failing checks ask again after every change of health, so that answer must not cost as much as the whole catalog.
+func (t *tables) checkRowsIn(status catalog.Status) []*checkRow {
+	otherStatus := func(row *checkRow) bool { return packed.CheckStatus(row) != status }
+
+	switch status {
+	case "any":
+		return slices.Collect(t.checks.packed.rows(byID, nil))
+	case catalog.Passing:
+		return slices.DeleteFunc(slices.Collect(t.checks.packed.rows(byID, nil)), otherStatus)
+	}
+
+	rows := slices.DeleteFunc(slices.Collect(t.checks.packed.rows(checksByEffect, nil)), otherStatus)
+	slices.SortFunc(rows, byNodeAndID)
+	return rows
+}

@@ -17,6 +17,13 @@ func nodeNamed(name string) btree.Span[nodeRow] {
 	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(packed.NodeName), name) }
 }
 
+func nodesWithPrefix(prefix string) btree.Span[nodeRow] {
+	return func(n *nodeRow) int {
+		name := n.Key(packed.NodeName)
+		return catalog.CompareFold(name[:min(len(name), len(prefix))], prefix)
+	}
+}
+
 func nodeWithUUID(id string) btree.Span[nodeRow] {
 	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(packed.NodeID), id) }
 }

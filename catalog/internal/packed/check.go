@@ -57,6 +57,13 @@ func CheckModified(row *Row[catalog.Check]) uint64 {
 	return r.Uint()
 }
 
+// CheckStatus returns a check's status. It allocates nothing.
+func CheckStatus(row *Row[catalog.Check]) catalog.Status {
+	r := row.Read()
+	r.SkipTexts(4) // Node to ServiceName
+	return catalog.Status(r.Text())
+}
+
 // IsPlainlyPassing reports whether a check passes, and has no ID or condition that means more. It reads only the
 // start of the row.
 func IsPlainlyPassing(row *Row[catalog.Check]) bool {

@@ -133,7 +133,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 				return endpoint.Result{}, err
 			}
 		}
-		_, nodes := snap.Nodes()
+		nodes := snap.NodesIndex()
 		return endpoint.Result{Value: api.Usage{Usage: all}, Index: snap.InstancesIndex(), AlsoIndex: nodes}, nil
 	})
 }

@@ -32,11 +32,8 @@ func privatePort(snap *state.Snapshot, n *catalog.Node, i *catalog.Instance) str
 		return ""
 	}
 
-	nodes, _ := snap.Nodes()
-	isOtherHost := func(other *catalog.Node) bool {
-		return other.Address != n.Address && snap.Check(other.Name, catalog.SerfHealth) != nil
-	}
-	if !slices.ContainsFunc(nodes, isOtherHost) {
+	isOtherHost := func(other *catalog.Node) bool { return other.Address != n.Address }
+	if !slices.ContainsFunc(snap.NodesWithAgent(), isOtherHost) {
 		return ""
 	}
 	return net.JoinHostPort(i.Address, strconv.Itoa(i.Port))
