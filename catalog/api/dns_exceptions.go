@@ -25,7 +25,10 @@ type UnobservedCheck struct {
 type InstanceException struct {
 	Service, Node, ID string
 	InDNS, Late       bool
-	Why               string // for people
+	LateCause         string `json:",omitempty"` // as in [CheckStanding]
+	// OnLoopback means that it is out only because it is on the loopback of another host, which is no failure.
+	OnLoopback bool   `json:",omitempty"`
+	Why        string // for people
 }
 
 // TagException is an exclusive tag that has no healthy holder, or a rival.

@@ -183,3 +183,24 @@ func TestSessionReadsBlock(t *testing.T) {
 		t.Errorf("the other: %s", r.body)
 	}
 }
+
+func TestLockedKeys(t *testing.T) {
+	f := newFixture(t, nil)
+	twoWebs(f)
+	id := f.create(`{"Node": "n2"}`)
+	f.put("/v1/kv/jobs/free", "")
+	f.put("/v1/kv/jobs/held?acquire="+id, "")
+	f.put("/v1/kv/other?acquire="+id, "")
+
+	const path = "/v1/kv/jobs/?recurse&locked"
+	before := f.do("GET", path, "")
+	if !strings.Contains(before.body, `"jobs/held"`) || strings.Count(before.body, `"Key"`) != 1 {
+		t.Errorf("want only the locked key below the prefix, got %s", before.body)
+	}
+
+	answer := f.blocked(context.Background(), path+"&wait=60s&index="+before.index())
+	f.put("/v1/kv/jobs/held?release="+id, "")
+	if r := testwait.Receive(t, path, answer); r.status != 404 {
+		t.Errorf("after the release: %d %s, want 404", r.status, r.body)
+	}
+}

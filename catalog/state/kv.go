@@ -260,6 +260,25 @@ func (t *tx) removeCheck(c *catalog.Check) {
 	t.endSessionsWith(c)
 }
 
+// LockedPairs returns the pairs below a prefix that a session holds, sorted by key. Other keys cost it nothing. The price
+// is that its index is that of the whole state, so a blocking query may return although no lock has changed.
+func (s *Snapshot) LockedPairs(prefix string) ([]*catalog.Pair, QueryIndex) {
+	index := QueryIndex{Index: max(1, s.Index), Changed: s.watch(watchPairs(prefix))}
+	if s.committing {
+		index.Index++ // the rows are ahead of s.Index, and a watcher that they have woken must not wait again
+	}
+
+	var locked []*catalog.Pair
+	for p := range tablesOf(s).keys.rows(pairsBySession, nil) {
+		if strings.HasPrefix(p.Key, prefix) {
+			locked = append(locked, p)
+		}
+	}
+
+	slices.SortFunc(locked, func(a, b *catalog.Pair) int { return strings.Compare(a.Key, b.Key) })
+	return visible(s, locked), index
+}
+
 // LocksOn returns the keys that the sessions of a node hold.
 func (s *Snapshot) LocksOn(node string) (keys []string) {
 	for session := range tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)) {

@@ -72,6 +72,16 @@ func instancesAt(a netip.Addr) btree.Span[instanceRow] {
 	return func(i *instanceRow) int { return addressOf(i.Key(packed.InstanceAddress)).Compare(a) }
 }
 
+func instancesIn(network netip.Prefix) btree.Span[instanceRow] {
+	return func(i *instanceRow) int {
+		a := addressOf(i.Key(packed.InstanceAddress))
+		if network.Contains(a) {
+			return 0
+		}
+		return a.Compare(network.Addr())
+	}
+}
+
 func checkOn(node, id string) btree.Span[checkRow] {
 	return func(c *checkRow) int {
 		keys := c.Read()

@@ -85,6 +85,39 @@ func TestExceptionsAgreeWithAnswers(t *testing.T) {
 	}
 }
 
+func TestExceptionsOfHostsThatCallersCannotUse(t *testing.T) {
+	for _, tc := range []struct{ name, instances, want string }{
+		{"loopback of another host", "n1, n2 addr=127.0.1.1, n3 addr=::1, me addr=127.0.0.1", "n2:loopback n3:loopback"},
+		{"all are on loopback", "n1 addr=127.0.0.1, n2 addr=127.0.0.1", ""},
+		{"a failure explains it already", "n1, n2 addr=127.0.0.1 status=critical", ""},
+		{"out of reach", "n1, far1", "far1"},
+		{"too few are in reach", "n1, far1, far2, far3, far4", ""},
+	} {
+		rows := webOn(t, tc.instances)
+		nodes, _ := rows.Snapshot().Nodes()
+		for _, n := range nodes {
+			mustApply(t, rows, &command.Register{Node: *n, Checks: []*catalog.Check{health.NodeCheck(n.Name, health.Alive)}})
+		}
+
+		exceptions, _ := resolver(t, onNode("me")).Exceptions(viewWithFarNodes(rows))
+
+		var out []string
+		for _, x := range exceptions {
+			switch {
+			case x.In:
+				t.Errorf("%s: %s counts as in DNS", tc.name, x.Instance.Node)
+			case x.OnLoopback:
+				out = append(out, x.Instance.Node+":loopback")
+			default:
+				out = append(out, x.Instance.Node)
+			}
+		}
+		if got := strings.Join(out, " "); got != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
 func TestExceptionsWithoutACatalog(t *testing.T) {
 	if _, failure := resolver(t, nil).Exceptions(resolve.View{}); failure == nil || failure.Kind != resolve.NotReady {
 		t.Errorf("the failure is %v", failure)

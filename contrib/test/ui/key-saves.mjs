@@ -70,6 +70,31 @@ export const steps = {
     assert.deepEqual([await valueOf(agent, "taken"), await valueOf(agent, "free"), await flagsOf(agent, "free")], ["theirs", "mine", "0"]);
   },
 
+  async "saves: a new key is the user's own only if the save has created it"({ view, agent }) {
+    await agent.put("/v1/kv/equal", "same");
+    await visit(view, agent.base, "#/kv/?new=1");
+    await box(view).fill("same");
+    await view.getByLabel("Key", { exact: true }).fill("equal");
+    await button(view, "Create").click();
+    await view.getByRole("heading", { name: "This key already exists" }).waitFor();
+
+    // A consumer deletes the key before the page can read it.
+    await onNextSave(view, async (route) => {
+      const response = await route.fetch();
+      await agent.request("DELETE", "/v1/kv/consumed");
+      await route.fulfill({ response });
+    });
+    await view.getByLabel("Key", { exact: true }).fill("consumed");
+    await button(view, "Create").click();
+    await view.getByText("This key does not exist.").waitFor();
+
+    await visit(view, agent.base, "#/kv/?new=1");
+    await onNextSave(view, (route) => route.fetch().then(() => route.abort()));
+    await view.getByLabel("Key", { exact: true }).fill("unanswered");
+    await button(view, "Create").click();
+    await view.locator("h1", { hasText: "unanswered" }).waitFor();
+  },
+
   async "saves: what is typed during a slow save stays, and is unsaved"({ view, agent }) {
     await agent.put("/v1/kv/slow", "0");
     await open(view, agent, "slow");

@@ -62,8 +62,12 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	case r.Has("recurse"):
 		r.Needs = needs.ForKeysBelow(key)
 		r.KeysBelow = &key
+		find := (*state.Snapshot).Pairs
+		if r.Has("locked") {
+			find = (*state.Snapshot).LockedPairs
+		}
 		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
-			pairs, index := snap.Pairs(key)
+			pairs, index := find(snap, key)
 			size := 0
 			for _, p := range pairs {
 				size += pairBytes + len(p.Key) + base64.StdEncoding.EncodedLen(len(p.Value))

@@ -52,7 +52,7 @@ export class Answers {
    * whyOut says why DNS leaves out an instance whose checks pass or warn.
    *
    * @param {{node: string, id: string, service: string}} instance
-   * @returns {string | undefined} undefined if it is in DNS, or the agent does not say
+   * @returns {string | undefined} undefined if it is in DNS, if it is only on another host's loopback, or if the agent does not say
    */
   whyOut({ node, id, service }) {
     const why = this.#all?.Failure || (this.#out.size > 0 && this.#out.get(instanceKey(node, id)));
@@ -105,7 +105,7 @@ export class Answers {
 const instanceKey = (node, id) => `${node.toLowerCase()}/${id}`;
 
 function reasonsToBeOut(exceptions = []) {
-  const out = exceptions.filter((x) => !x.InDNS);
+  const out = exceptions.filter((x) => !x.InDNS && !x.OnLoopback);
   return new Map(out.map((x) => [instanceKey(x.Node, x.ID), x.Why]));
 }
 

@@ -70,12 +70,10 @@ export async function request(path, options, expected) {
   throw refused;
 }
 
-// bodyOf parses a response. An integer that a number would round, such as the flags of a lock, becomes a string.
+// bodyOf parses a response. Flags that a number might round, such as those of a lock, become a string. A text cannot
+// match, because its quotes are escaped.
 async function bodyOf(response) {
-  const text = await response.text();
-  if (!/\d{16}/.test(text)) return JSON.parse(text); // a reviver would slow down the large lists
-
-  return JSON.parse(text, (_, value, context) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? context.source : value));
+  return JSON.parse((await response.text()).replace(/("Flags":\s*)(\d{16,})/g, '$1"$2"'));
 }
 
 // get returns the JSON at a path.

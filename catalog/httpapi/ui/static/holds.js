@@ -8,23 +8,44 @@ import { narrow } from "./list.js";
 // the list starts closed, because it would leave room for only one failing service.
 export class Holds {
   element = h("div", { hidden: true });
-  #stop = new AbortController();
-  #all = [];
-  #concerns;
+  #stop = null; // set while the holds are followed
+  #app;
+  #path;
 
-  // concerns reports whether a hold belongs on the page.
-  constructor(app, concerns = () => true) {
-    this.#concerns = concerns;
-    const update = (holds) => {
-      this.#all = holds ?? [];
-      this.show();
-    };
-    // Only servers have the holds. The page already says when they are missing.
-    follow("/v1/holds?stale", this.#stop.signal, update, (error) => app.showError("holds", app.freshness.stale ? null : error));
+  /**
+   * @param {object} app
+   * @param {{service: string} | {node: string} | {}} subject the holds must concern it
+   */
+  constructor(app, subject = {}) {
+    this.#app = app;
+    this.#path = `/v1/holds?${new URLSearchParams({ ...subject, stale: "" })}`;
   }
 
-  show() {
-    const holds = this.#all.filter(this.#concerns);
+  follow() {
+    if (this.#stop) return;
+
+    // Only servers have the holds. The page already says when they are missing.
+    const fail = (error) => this.#app.showError("holds", this.#app.freshness.stale ? null : error);
+    this.#stop = new AbortController();
+    follow(this.#path, this.#stop.signal, (holds) => this.#show(holds ?? []), fail);
+  }
+
+  /**
+   * followFor follows the holds only while they can matter to a page with these instances, because a browser allows few
+   * connections. Without instances, a hold may be waiting for the next one.
+   *
+   * @param {{node: string, id: string}[]} instances
+   */
+  followFor(instances) {
+    if (instances.length === 0 || instances.some((i) => isHeld(this.#app.catalog, i))) return this.follow();
+    if (!this.#stop) return;
+
+    this.close();
+    this.#show([]);
+    this.#app.showError("holds", null);
+  }
+
+  #show(holds) {
     this.element.hidden = holds.length === 0;
     redraw(this.element, holds.length > 0 && h("details", { class: "history holds", open: !narrow.matches },
       h("summary", null, `${holds.length} maintenance ${holds.length === 1 ? "hold" : "holds"}`),
@@ -32,28 +53,15 @@ export class Holds {
         h("button", { type: "button", class: "write", disabled: !access.writable, click: () => lift(hold) }, "Lift")]))));
   }
 
-  close() { this.#stop.abort(); }
+  close() {
+    this.#stop?.abort();
+    this.#stop = null;
+  }
 }
 
 // isHeld reports whether the catalog has an instance on hold.
-export function isHeld(catalog, { node, id }) {
+function isHeld(catalog, { node, id }) {
   return catalog.nodes.get(node.toLowerCase())?.checks.has(`_service_maintenance:_hold:${id}`) ?? false;
-}
-
-/**
- * mayHold reports whether a hold names the subject of a page, or may be the reason why one of its instances is held.
- * The page does not know the zones of instances, so it can list a hold too many.
- *
- * @param {{Selection: {Service?: string, Node?: string}}} hold
- * @param {{service?: string, node?: string}} subject
- * @param {{service: string, node: string}[]} held
- * @returns {boolean}
- */
-export function mayHold({ Selection: { Service, Node } }, { service, node }, held) {
-  const same = (a, b) => Boolean(a) && a.toLowerCase() === b?.toLowerCase();
-  if (same(Service, service) || same(Node, node)) return true;
-
-  return held.some((i) => (!Service || same(Service, i.service)) && (!Node || same(Node, i.node)));
 }
 
 async function lift(hold) {

@@ -44,6 +44,7 @@ class KeyForm {
   edits = 0; // counts the user's changes, which tells whether there were any during a save
   saving = false;
   sent = null; // {bytes, edits} of a save whose result has not been seen yet
+  lostSave = null; // the key of a save whose reply was lost
   allowed = true; // whether the token may write, as far as is known
 
   constructor(app, key, isNew) {
@@ -192,21 +193,29 @@ class KeyForm {
     } catch (error) {
       if (error.status < 500 || error.status === 507) throw error;
       failure = error;
+      this.lostSave = key;
     }
+    if (written && this.isNew && this.edits === edits) return this.leaveFor(keyLink(this.app, key));
 
     // A write may have taken effect although its reply was lost, so what is stored decides.
     const stored = await read(key).catch((error) => {
+      if (written) return undefined;
       throw failure ?? new Error(`the result is unknown, so save again. ${error.message}`);
     });
-    if (holds(stored, bytes)) return this.onSaved(stored, edits);
+    if (stored === undefined) return this.status("Saved, but the stored version could not be read back.");
+
+    const isOthers = this.isNew && !written && this.lostSave !== key; // an equal value does not make the key ours
+    if (holds(stored, bytes) && !isOthers) return this.onSaved(stored, edits);
     if (failure) throw failure;
-    if (written && this.edits === edits && !this.isNew) return this.onSaved(stored, edits); // a later write has replaced it already
+    if (written && this.edits === edits) return this.onSaved(stored, edits); // a later write has replaced it already
+    if (written) return this.status("The earlier version was saved, and someone else has changed the key since. What you have typed is not saved.");
     if (key === this.target) this.showConflict(key, stored, Flags);
   }
 
   // onSaved keeps whatever the user has typed since the save began.
   onSaved(stored, edits) {
     this.sent = null;
+    this.lostSave = null;
     this.conflict.close();
     notice("kv", "");
 

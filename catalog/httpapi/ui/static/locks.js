@@ -1,11 +1,10 @@
 // The keys that are locked, for the page Sessions.
 
-import { access, find, follow, noResults } from "./api.js";
+import { access, follow, noResults } from "./api.js";
 import { h, redraw, table } from "./dom.js";
 import { keyLink } from "./key-path.js";
 import { lockHolder } from "./lock-holder.js";
 
-const maxKeys = 5000; // most keys that are followed; more are searched once, on request
 const maxShown = 500;
 const restMs = 2000; // between two reads of the keys
 
@@ -28,13 +27,13 @@ export class Locks {
 
     const submit = (event) => {
       event.preventDefault();
-      this.#search(true);
+      this.#search();
     };
     this.element = h("div", { class: "locks" }, h("h2", null, "Locks"),
       h("form", { class: "tools", submit },
         h("label", { for: "lock-prefix" }, "Under prefix"), this.#prefix, h("button", { type: "submit" }, "Search")),
       this.#body);
-    this.#search(false);
+    this.#search();
   }
 
   close() { this.#stop.abort(); }
@@ -60,25 +59,13 @@ export class Locks {
       h("a", { href: keyLink(this.app, row.Key) }, row.Key), lockHolder(this.app, row.Session, byID.get(row.Session))])));
   }
 
-  async #search(requested) {
+  #search() {
     this.#stop.abort();
     this.#stop = new AbortController();
-    const { signal } = this.#stop;
-    const prefix = this.#prefix.value, where = `/v1/kv/${encodeURIComponent(prefix)}`;
-    const fail = (error) => signal.aborted || this.app.showError("locks", error);
 
-    try {
-      const keys = await find(`${where}?keys`, signal) ?? [];
-      if (keys.length <= maxKeys) {
-        follow(`${where}?recurse`, signal, (rows) => this.#set(rows, prefix), fail, restMs);
-      } else if (requested) {
-        this.#set(await find(`${where}?recurse`, signal), prefix);
-      } else {
-        redraw(this.#body, h("p", { class: "empty" }, `There are ${keys.length} keys. Enter a prefix to search.`));
-      }
-    } catch (error) {
-      fail(error);
-    }
+    const prefix = this.#prefix.value;
+    follow(`/v1/kv/${encodeURIComponent(prefix)}?recurse&locked`, this.#stop.signal, (rows) => this.#set(rows, prefix),
+      (error) => this.app.showError("locks", error), restMs);
   }
 
   #set(rows, prefix) {

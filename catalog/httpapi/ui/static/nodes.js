@@ -10,7 +10,7 @@ import { badge, facts, h, metadata, redraw, table, coalesce, wrapped } from "./d
 import { endpoint } from "./endpoint.js";
 import { byUrgency, matches, memberStatus, milliseconds, roundTrip, statusOf, worse } from "./health.js";
 import { checkIDs, checkList, checkStates } from "./checks.js";
-import { Holds, isHeld, mayHold } from "./holds.js";
+import { Holds } from "./holds.js";
 import { hostName, nodeLink } from "./host-name.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
@@ -114,12 +114,6 @@ const lostInstances = (node) => node.failing + node.out;
 
 const byFailures = (a, b) => (a.status === b.status && lostInstances(b) - lostInstances(a)) || byUrgency(a, b);
 
-// byUrgencyInDNS sorts an instance that DNS leaves out among the critical ones.
-function byUrgencyInDNS(a, b) {
-  const rated = (instance) => (instance.whyOut ? { ...instance, status: "critical" } : instance);
-  return byUrgency(rated(a), rated(b));
-}
-
 export function nodesPage(app, route) {
   const list = new List({
     label: "Nodes", empty: "No node matches.", key: (n) => n.name,
@@ -165,8 +159,7 @@ export function nodePage(app, route) {
     timeline.refresh();
   });
   const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])), answers);
-  const held = () => [...app.catalog.nodes.get(name.toLowerCase())?.instances.values() ?? []].filter((i) => isHeld(app.catalog, i));
-  const holds = new Holds(app, (hold) => mayHold(hold, { node: name }, held()));
+  const holds = new Holds(app, { node: name });
   let drawn = "", known = null;
   const load = coalesce(200, () => checkStates(app, name).then((k) => { known = k; app.showError("checks", null); show(); }, (error) => app.showError("checks", error)));
   function show() {
@@ -176,14 +169,15 @@ export function nodePage(app, route) {
     const fingerprint = JSON.stringify([node?.row, reasons, answers.unobservedOn(name), node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known?.values() ?? []].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
-    holds.show();
+    holds.followFor([...node?.instances.values() ?? []]);
     const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node, answers, peers.state(name));
     const instances = [...node?.instances.values() ?? []].map((i) => {
       const cause = worse(causes.get(""), causes.get(i.id));
       const status = cause ? statusOf(cause) : "passing";
       const healthy = status === "passing" || status === "warning";
-      return { ...i, name: i.id, cause, status, whyOut: healthy ? answers.whyOut(i) : undefined, claims: answers.claimsOf(i) };
-    }).sort(byUrgencyInDNS);
+      const whyOut = healthy ? answers.whyOut(i) : undefined;
+      return { ...i, name: i.id, cause, status, whyOut, rating: whyOut ? "critical" : status, claims: answers.claimsOf(i) };
+    }).sort(byUrgency);
     redraw(body,
       h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), hostName(node?.row.Node ?? name)), node && badge(health.status, health.partlyHeld ? "partly in maintenance" : null),
         node && troublesOf(health).map(({ count, state, look }) => h("span", { class: look }, `${count} of ${instances.length} instances are ${state}`))),

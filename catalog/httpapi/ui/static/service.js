@@ -11,7 +11,7 @@ import { dnsNameLine } from "./dns-name.js";
 import { endpoint } from "./endpoint.js";
 import { maintenance } from "./maintenance.js";
 import { checkIDs, checkList, checkStates, tagCheckList } from "./checks.js";
-import { Holds, isHeld, mayHold } from "./holds.js";
+import { Holds } from "./holds.js";
 import { nodeLink, withHostNames } from "./host-name.js";
 import { settingsOf } from "./instance-facts.js";
 import { instanceName } from "./instance-name.js";
@@ -53,7 +53,7 @@ export function servicePage(app, route) {
     timeline.refresh();
   });
   const timeline = new Timeline(app, route, { service: name }, present, answers, show), hotspot = h("div");
-  const holds = new Holds(app, (hold) => mayHold(hold, { service: name }, rows.filter((i) => isHeld(app.catalog, i))));
+  const holds = new Holds(app, { service: name });
 
   // Without a choice in the URL, the most urgent instance is selected once. It must not change under the user's hand.
   let isSettled = false;
@@ -77,7 +77,7 @@ export function servicePage(app, route) {
     list.set(wanted);
     redraw(hotspot, claimSummary(answers.claimsIn(name)), hotspotLine(app, rows));
     timeline.filter(tools.words, tools.failing, tools.words ? found : []);
-    holds.show();
+    holds.followFor(rows);
     showChosen();
   }
 
@@ -101,7 +101,7 @@ export function servicePage(app, route) {
     redraw(pane,
       h("h2", null, statusBadge(chosen), " ", chosen.id),
       facts([
-        ["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""],
+        ["DNS", chosen.note ? `${chosen.note.inDNS ? "in DNS" : "not in DNS"}: ${chosen.note.why}` : ""],
         ["Claim", chosen.claims.length ? claimReasons(chosen.claims) : ""],
         ["Address", endpoint(chosen.at, chosen.port)],
         ["Node", nodeLink(app, chosen.node)],

@@ -27,6 +27,7 @@ export function servicesPage(app, route) {
   });
   const tools = toolbar(app, route, { placeholder: "name, tag or node", failing: "Failing only", change: show });
   const first = h("div"), since = new Since(app, () => show()), holds = new Holds(app);
+  holds.follow();
   const answers = new Answers(app, show), former = new FormerServices(app);
   function show() {
     const services = app.catalog.services(), all = [...services.values()].map((s) => answers.of(s));

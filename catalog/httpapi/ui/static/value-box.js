@@ -22,13 +22,16 @@ export class ValueBox {
   }
 
   /**
-   * describe returns the size of a value, and says if it is not text.
+   * describe returns the size of a value. It says if the value is not text, or has line ends that the box does not show.
    *
    * @param {Uint8Array} bytes
    * @returns {string}
    */
   static describe(bytes) {
-    return `${bytes.length} ${bytes.length === 1 ? "byte" : "bytes"}${textOf(bytes) === null ? ", not text" : ""}`;
+    const size = `${bytes.length} ${bytes.length === 1 ? "byte" : "bytes"}`;
+    const text = textOf(bytes);
+    if (text === null) return `${size}, not text`;
+    return lineEndOf(text) === "\r\n" ? `${size}, with CRLF line ends, which a save keeps` : size;
   }
 
   /** @param {boolean} on */

@@ -89,23 +89,21 @@ assert.equal(moreUrgent(undefined, held), held);
 
 assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s * 1000)), ["0 s", "59 s", "1 min", "59 min", "1 h", "47 h", "2 days", "0 s"]);
 
-for (const [Why, note] of [
-  ["flaky: it fails some of its probes", { short: "flaky, in DNS", why: "it fails some of its probes" }],
-  ["slow: its probe is overdue", { short: "slow, in DNS", why: "its probe is overdue" }],
-  [
-    "the database refuses the check's login, which counts as slow",
-    { short: "slow, in DNS", why: "the database refuses the check's login, which counts as slow" },
-  ],
-  ["another reason", { short: "slow or flaky, in DNS", why: "another reason" }],
+for (const [LateCause, short] of [
+  ["relapse", "flaky, in DNS"],
+  ["slow", "slow, in DNS"],
+  ["silent-node", "slow, in DNS"],
+  [undefined, "slow or flaky, in DNS"],
 ]) {
   const service = { name: "web", counts: { passing: 1, warning: 0 }, instances: [{ node: "n", id: "0", status: "passing" }] };
-  const exceptions = { Instances: [{ Node: "n", ID: "0", InDNS: true, Late: true, Why }] };
-  assert.deepEqual(withAnswers(service, exceptions).instances[0].note, note);
+  const exceptions = { Instances: [{ Node: "n", ID: "0", InDNS: true, Late: true, LateCause, Why: "a reason" }] };
+  assert.deepEqual(withAnswers(service, exceptions).instances[0].note, { inDNS: true, short, why: "a reason" });
 }
 
 for (const [name, statuses, exceptions, want] of [
   ["no exception", ["passing", "critical"], {}, "impaired 1"],
   ["one is slow, and out", ["passing", "passing"], { Instances: [{ Node: "N", ID: "0", InDNS: false }] }, "impaired 1"],
+  ["one is on the loopback of another host", ["passing", "passing"], { Instances: [{ Node: "n", ID: "0", OnLoopback: true, InDNS: false }] }, "passing 1"],
   ["the only one is slow, and stays", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: true }] }, "warning 1"],
   ["gossip takes the last one out", ["passing"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],
   ["the catalog has caught up", ["critical"], { Instances: [{ Node: "n", ID: "0", InDNS: false }] }, "critical 0"],

@@ -15,6 +15,7 @@ import (
 type answer struct {
 	lost   int                  // instances that pass or warn, and are out
 	kept   int                  // those that fail, and are in
+	remote int                  // those that are out because they are on the loopback of other hosts, which is no failure
 	vacant bool                 // an exclusive tag has no healthy holder
 	remark string               // the most important exception, in words
 	notes  map[*instance]string // the exceptions of its instances
@@ -67,6 +68,11 @@ func (c *cluster) setAnswers(all *api.DNSExceptions) {
 }
 
 func (a *answer) add(i *instance, x api.InstanceException) {
+	if x.OnLoopback {
+		a.remote++
+		return
+	}
+
 	note := "out: " + x.Why
 	if x.InDNS {
 		note = "in: " + x.Why
@@ -87,12 +93,20 @@ func (a *answer) add(i *instance, x api.InstanceException) {
 	a.notes[i] = note
 }
 
+// explanation returns the remark, or else a harmless reason why fewer instances are in DNS than pass.
+func (a *answer) explanation() string {
+	if a.remark == "" && a.remote > 0 {
+		return "some are on the loopback of other hosts"
+	}
+	return a.remark
+}
+
 // inDNS counts the instances that an answer for the service may hold.
 func (s *service) inDNS() int {
 	if catalog.ValidServiceName(s.name) != nil {
 		return 0
 	}
-	return s.count[passing] + s.count[warning] - s.answer.lost + s.answer.kept
+	return s.count[passing] + s.count[warning] - s.answer.lost - s.answer.remote + s.answer.kept
 }
 
 // harm returns the share of the instances that fail or are out of DNS. A service without its primary counts as down.

@@ -100,8 +100,8 @@ func (m *Model) Print(w io.Writer) {
 		}
 	}
 	for _, s := range m.serviceRows {
-		if s.answer.remark != "" {
-			fmt.Fprintln(w, withRemark("service "+s.name, s.answer.remark))
+		if why := s.answer.explanation(); why != "" {
+			fmt.Fprintln(w, withRemark("service "+s.name, why))
 		}
 	}
 
@@ -146,7 +146,7 @@ func (m *Model) Report() *Report {
 		reported := reportHealth(s.name, s.count)
 		if m.exceptions() != nil {
 			reported.InDNS = new(s.inDNS())
-			reported.Remark = s.answer.remark
+			reported.Remark = s.answer.explanation()
 		}
 		r.Services = append(r.Services, reported)
 	}

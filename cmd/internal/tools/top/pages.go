@@ -58,7 +58,7 @@ func (m *Model) serviceLines(height int) []string {
 	var cells [][]string
 	for _, s := range m.serviceRows[from:to] {
 		row := append(m.countCells(s), m.ago(s.changeTime))
-		row[0] = withRemark(s.name, s.answer.remark)
+		row[0] = withRemark(s.name, s.answer.explanation())
 		cells = append(cells, row)
 	}
 	return append([]string{m.titleLine(text, health)}, m.list(append(m.countColumns(), changedColumn), cells, m.services.cursor-from, func(i int) style { return styleOf(m.serviceRows[from+i].level()) })...)

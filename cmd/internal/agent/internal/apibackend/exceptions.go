@@ -26,7 +26,8 @@ func (x *Explainer) Exceptions() api.DNSExceptions {
 	for n, e := range instances {
 		i := e.Instance
 		out.Instances[n] = api.InstanceException{
-			Service: i.Name, Node: i.Node, ID: i.ID, InDNS: e.In, Late: e.Late, Why: e.Why,
+			Service: i.Name, Node: i.Node, ID: i.ID, InDNS: e.In, Why: e.Why,
+			Late: e.Late, LateCause: string(e.LateCause), OnLoopback: e.OnLoopback,
 		}
 	}
 
