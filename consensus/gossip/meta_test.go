@@ -188,3 +188,17 @@ func FuzzDelegate(f *testing.F) {
 		}
 	})
 }
+
+func TestATagCanFillTheRoomThatOthersLeave(t *testing.T) {
+	others := map[string]string{"wan": "10.0.0.1:8302"}
+	m := meta{ID: "id", Datacenter: "dc1", Run: 127}
+	room := m.roomForTag(others, "list")
+
+	m.Run++ // it takes a second byte now
+	for extra, fits := range map[int]bool{0: true, 1: false} {
+		m.Tags = map[string]string{"wan": others["wan"], "list": strings.Repeat("x", room+extra)}
+		if _, err := m.encode(); (err == nil) != fits {
+			t.Errorf("%d bytes beyond the room of %d: %v", extra, room, err)
+		}
+	}
+}

@@ -27,9 +27,6 @@ const (
 	tagDatacenters = "datacenters"
 )
 
-// maxDatacentersTag limits the length of that tag, because all tags must fit in one packet.
-const maxDatacentersTag = 176
-
 const (
 	// firstProbeTimeout limits how long checks that start as passing can delay their node's return. Most first probes
 	// finish within half a second.
@@ -137,17 +134,18 @@ func (tg *Tags) current(inSync bool) map[string]string {
 	}
 	if tg.Node.WAN != nil {
 		t[federation.TagWAN] = tg.Node.WAN.Addr().String()
-		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:]); others != "" {
+		room := tg.Node.LAN.RoomForTag(t, tagDatacenters) // so this tag must be the last
+		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:], room); others != "" {
 			t[tagDatacenters] = others
 		}
 	}
 	return t
 }
 
-// joinDatacenters joins as many names as fit in the tag.
-func (tg *Tags) joinDatacenters(names []string) string {
+// joinDatacenters joins as many names as fit in room bytes. All tags must fit in one packet.
+func (tg *Tags) joinDatacenters(names []string, room int) string {
 	n := len(names)
-	for n > 0 && len(strings.Join(names[:n], " ")) > maxDatacentersTag {
+	for n > 0 && len(strings.Join(names[:n], " ")) > room {
 		n--
 	}
 	if n < len(names) {

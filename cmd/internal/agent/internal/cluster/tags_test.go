@@ -50,15 +50,15 @@ func TestProbeGate(t *testing.T) {
 func TestNamesOfDatacentersFitAPacket(t *testing.T) {
 	var log bytes.Buffer
 	tags := &Tags{Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	if got := tags.joinDatacenters([]string{"dc2", "dc3"}); got != "dc2 dc3" || log.String() != "" {
+	if got := tags.joinDatacenters([]string{"dc2", "dc3"}, 7); got != "dc2 dc3" || log.String() != "" {
 		t.Errorf("two: %q, log %q", got, &log)
 	}
 	long := strings.Repeat("x", 58)
-	got := tags.joinDatacenters([]string{long, long, long, long, long, long})
-	if n := len(strings.Fields(got)); n != 3 || len(got) > maxDatacentersTag || !strings.Contains(log.String(), "told=3") {
+	got := tags.joinDatacenters([]string{long, long, long, long, long, long}, 200)
+	if n := len(strings.Fields(got)); n != 3 || len(got) > 200 || !strings.Contains(log.String(), "told=3") {
 		t.Errorf("%d of six names, log %q", n, &log)
 	}
-	if got := tags.joinDatacenters(nil); got != "" {
+	if got := tags.joinDatacenters(nil, 200); got != "" {
 		t.Errorf("none: %q", got)
 	}
 }
