@@ -193,8 +193,10 @@ func TestLimitsOfOneInstance(t *testing.T) {
 			}),
 			catalog.TooLarge,
 		},
-		{"tags that come with a new name of the node", commands{withID(app("old", "a", 100, 0), "id")}, withID(app("n", "a", 0, 50<<10), "id"), catalog.TooLarge},
-		{"tags and checks of two nodes that merge", commands{withID(app("old", "a", 0, 50<<10), "id"), app("n", "a", 100, 0)}, renaming, catalog.TooLarge},
+		{"tags that come with a new name of the node",
+			commands{withID(app("old", "a", 100, 0), "id")}, withID(app("n", "a", 0, 50<<10), "id"), catalog.TooLarge},
+		{"tags and checks of two nodes that merge",
+			commands{withID(app("old", "a", 0, 50<<10), "id"), app("n", "a", 100, 0)}, renaming, catalog.TooLarge},
 		{"a new name for a node with too large an instance", commands{withID(app("old", "a", 100, 50<<10), "id")}, renaming, ""},
 
 		{"a transaction that rewrites 3 MB five times", commands{app("n", "a", 100, 0)}, retagging(5), ""},
@@ -228,9 +230,11 @@ func TestOutputsAreCutBeyondHalfTheRoom(t *testing.T) {
 		want    string
 	}{
 		{"a result", report("a-40"), "a-40", catalog.CutText(long)},
-		{"a registration", checksOnNode("n", &catalog.Check{ID: "a-40", ServiceID: "a", Status: catalog.Critical, Output: long}), "a-40", catalog.CutText(long)},
+		{"a registration", checksOnNode("n", &catalog.Check{ID: "a-40", ServiceID: "a", Status: catalog.Critical, Output: long}),
+			"a-40", catalog.CutText(long)},
 		{
-			"the reason for maintenance", checksOnNode("n", &catalog.Check{ID: maintenanceID, ServiceID: "a", Status: catalog.Critical, Notes: long}),
+			"the reason for maintenance",
+			checksOnNode("n", &catalog.Check{ID: maintenanceID, ServiceID: "a", Status: catalog.Critical, Notes: long}),
 			maintenanceID, catalog.CutText(long),
 		},
 		{"a result that takes no more than the last one", report("a-0"), "a-0", long},

@@ -12,6 +12,10 @@ import (
 // selectionState has rows whose order in the secondary indexes differs from their order by name.
 func selectionState(t *testing.T) *State {
 	web := &catalog.Instance{ID: "web", Name: "web"}
+	withAgent := func(node string, is catalog.Condition) *command.Register {
+		return &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.3"}, Checks: []*catalog.Check{health.NodeCheck(node, is)}}
+	}
+
 	s := newAtLevel(t, 10)
 	apply(t, s,
 		&command.Register{Node: catalog.Node{Name: "K8s-b", Address: "10.0.0.1"}, Instance: web, Checks: []*catalog.Check{
@@ -21,9 +25,9 @@ func selectionState(t *testing.T) *State {
 			{ID: "d", Status: catalog.Passing},
 		}},
 		&command.Register{Node: catalog.Node{Name: "k8s-a", Address: "10.0.0.2"}},
-		&command.Register{Node: catalog.Node{Name: "k8s", Address: "10.0.0.3"}, Checks: []*catalog.Check{health.NodeCheck("k8s", health.Dead)}},
-		&command.Register{Node: catalog.Node{Name: "left", Address: "10.0.0.4"}, Checks: []*catalog.Check{health.NodeCheck("left", health.Alive)}},
-		&command.Register{Node: catalog.Node{Name: "up", Address: "10.0.0.5"}, Checks: []*catalog.Check{health.NodeCheck("up", health.Alive)}},
+		withAgent("k8s", health.Dead),
+		withAgent("left", health.Alive),
+		withAgent("up", health.Alive),
 		&command.Deregister{Node: "left", CheckID: catalog.SerfHealth},
 	)
 	return s

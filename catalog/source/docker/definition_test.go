@@ -148,7 +148,8 @@ func TestDefinitionInALabel(t *testing.T) {
 		{"another address", `"address": "192.0.2.1"`, "", "is not the container's"},
 		{"another tagged address", `"tagged_addresses": {"wan": {"address": "192.0.2.1"}}`, "", "may not set tagged_addresses"},
 		{"another port", `"port": 22`, "", "22 is another port"},
-		{"a check of another host", `"check": {"http": "http://192.0.2.1:80/", "interval": "10s"}`, "", "only a port that this container publishes"},
+		{"a check of another host", `"check": {"http": "http://192.0.2.1:80/", "interval": "10s"}`,
+			"", "only a port that this container publishes"},
 		{"the same behind a user name", `"check": {"http": "http://localhost:80@192.0.2.1/", "interval": "10s"}`, "", "only a port that"},
 		{"a check of the agent", `"check": {"http": "http://localhost:8500/v1/agent/leave", "method": "PUT"}`, "", "only a port that"},
 		{"a check of the host's sshd", `"check": {"tcp": ":22", "interval": "10s"}`, "", "only a port that"},
@@ -162,7 +163,8 @@ func TestDefinitionInALabel(t *testing.T) {
 }
 
 func TestDefinitionReachesTheInstance(t *testing.T) {
-	const keys = `{"name": "web", "weights": {"passing": 5}, "dns": {"priority": 2, "ttl": "9s", "address_limit": 3}, "guard": {"brake_percent": 50}}`
+	const keys = `{"name": "web", "weights": {"passing": 5}, "dns": {"priority": 2, "ttl": "9s", "address_limit": 3},
+		"guard": {"brake_percent": 50}}`
 	c := shop(labelled{definitionLabel + ".80": keys}, ":8080:80", ":81:81")
 	c.Config.Env = []string{definitionLabel + `.81={"name": "from-a-variable"}`}
 	c.redact() // as the proxy does

@@ -35,7 +35,8 @@ func (r *crashRig) play(step string) {
 	case "agent":
 		r.watcher = startVirtually(r.t, WatcherConfig{Engine: r.engine.engine(), Listener: r.follower})
 	case "recalled":
-		crashed := (&Container{ID: "a", State: State{StartedAt: r.started}, HostConfig: HostConfig{RestartPolicy: RestartPolicy{r.policy}}}).asCrashed(nil)
+		settings := HostConfig{RestartPolicy: RestartPolicy{r.policy}}
+		crashed := (&Container{ID: "a", State: State{StartedAt: r.started}, HostConfig: settings}).asCrashed(nil)
 		r.watcher = startVirtually(r.t, WatcherConfig{
 			Engine: r.engine.engine(), Listener: r.follower, Recalled: []Recalled{{Container: crashed}}, RecalledEngine: docker,
 		})

@@ -170,7 +170,8 @@ func (s *commandSet) save(c *cli.Context) error {
 		fmt.Fprintf(s.Stderr, "Warning: %s has had no contact with a leader for %v: what was written since then is missing\n", terminal.Printable(m.Node), age.Round(time.Second))
 	}
 	if kept != nil {
-		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n", path, kept.Index, kept.Path)
+		fmt.Fprintf(s.Stderr, "Warning: %s held a snapshot to index %d, which has more than this one: it is kept as %s\n",
+			path, kept.Index, kept.Path)
 	}
 	return nil
 }

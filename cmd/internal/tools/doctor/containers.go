@@ -20,7 +20,8 @@ func evaluateEngine(s api.AgentSource) []Finding {
 		found = ok("%s", text)
 	}
 	for _, problem := range s.Problems {
-		found = append(found, warn("correct the container's labels, and create it again: see reference/sources.md#labels", "%s", terminal.OneLine(problem))...)
+		const advice = "correct the container's labels, and create it again: see reference/sources.md#labels"
+		found = append(found, warn(advice, "%s", terminal.OneLine(problem))...)
 	}
 	if s.PrivatePorts == "" {
 		return found
