@@ -68,8 +68,20 @@ export class Locks {
       (error) => this.app.showError("locks", error), restMs);
   }
 
+  // A server of 0.10.0 sends all keys, which is too much to read again and again.
+  #giveUp() {
+    this.#stop.abort();
+    this.#held = null;
+    this.#counts = new Map();
+    this.#isComplete = false;
+    redraw(this.#body, h("p", { class: "empty" }, "The servers must be upgraded before they can list the locks."));
+    this.changed();
+  }
+
   #set(rows, prefix) {
     this.#held = (rows ?? []).filter((row) => row.Session);
+    if (this.#held.length < (rows ?? []).length) return this.#giveUp();
+
     this.#isComplete = prefix === "" && !access.hidden;
     this.#counts = new Map([...Map.groupBy(this.#held, (row) => row.Session)].map(([id, keys]) => [id, keys.length]));
     this.show();
