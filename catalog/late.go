@@ -10,12 +10,15 @@ const (
 	Slow LateCause = "slow"
 	// Flaky means that failures keep returning.
 	Flaky LateCause = "relapse"
+	// SilentNode means that the Kubernetes node of a copied instance does not answer. It ranks as Slow, like any cause that
+	// an agent does not know, so it needs no level.
+	SilentNode LateCause = "silent-node"
 )
 
 // Word returns what people call an instance that is late for this cause.
 func (c LateCause) Word() string {
 	switch c {
-	case Slow:
+	case Slow, SilentNode:
 		return "slow"
 	case Flaky:
 		return "flaky"
@@ -30,6 +33,8 @@ func (c LateCause) Describe() string {
 		return c.Word() + ": its probe is overdue"
 	case Flaky:
 		return c.Word() + ": it fails some of its probes"
+	case SilentNode:
+		return "its Kubernetes node does not answer, which counts as slow"
 	}
 	return c.Word() + ": its probes are overdue, or some fail"
 }

@@ -17,3 +17,16 @@ func TestDescribeLateness(t *testing.T) {
 		}
 	}
 }
+
+// An agent of the last release does not know this cause, and must give the same answers.
+func TestASilentNodeRanksAsSlow(t *testing.T) {
+	check := &catalog.Check{ServiceID: "web", Status: catalog.Passing, Condition: Late, LateCause: catalog.SilentNode}
+	if got := GradeOf(check); got != Slow {
+		t.Errorf("the grade is %d, want %d", got, Slow)
+	}
+
+	const want = "its Kubernetes node does not answer, which counts as slow"
+	if got := DescribeLateness([]*catalog.Check{check}); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -2,6 +2,7 @@ package source
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -16,6 +17,7 @@ type Copy struct {
 	Outdated string        // a warning for answers that depend on the copy; empty while an agent keeps it current
 	Age      time.Duration // for how long it may have been outdated
 	Refused  []Refusal
+	Notes    []Note // problems that leave the copy current
 }
 
 // Refusal tells an operator why the catalog lacks instances of a service.
@@ -23,6 +25,7 @@ type Refusal struct{ Service, Text string }
 
 // Amend adds the state of the copy to this agent's status of the same source. The agent's own error comes first.
 func (c Copy) Amend(s *Status) {
+	s.Notes = slices.Concat(s.Notes, c.Notes)
 	if c.Error == "" {
 		return
 	}

@@ -140,6 +140,7 @@ func TestAnIdleSourceOnlyReportsCopies(t *testing.T) {
 
 func TestACopyAmendsAStatus(t *testing.T) {
 	ours, its := time.Unix(1, 0), time.Unix(2, 0)
+	notes := []Note{{Text: "a node is distrusted"}}
 	current, failing := Status{Current: true, Since: ours, Error: "past"}, Status{Since: ours, Error: "own"}
 	for name, c := range map[string]struct {
 		status Status
@@ -147,6 +148,7 @@ func TestACopyAmendsAStatus(t *testing.T) {
 		want   Status
 	}{
 		"current":             {current, Copy{}, current},
+		"with a note":         {current, Copy{Notes: notes}, Status{Current: true, Since: ours, Error: "past", Notes: notes}},
 		"incomplete":          {current, Copy{Error: "refused", Since: its}, Status{Error: "refused", Since: its}},
 		"of unknown age":      {current, Copy{Error: "lapsed", Outdated: "old"}, Status{Error: "lapsed", Since: ours}},
 		"failing, incomplete": {failing, Copy{Error: "refused", Since: its}, failing},

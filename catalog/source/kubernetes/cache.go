@@ -26,6 +26,8 @@ type cache struct {
 	owners   map[string]serviceKey                            // by NAMESPACE/NAME of a slice, whose label can change
 	machines map[string]machine
 	shared   map[string]machine // a copy of machines for readers; nil after a change
+	peers    map[string]peer
+	sorted   []peer // the values of peers for readers; nil after a change
 	dirty    map[serviceKey]bool
 	taken    picture
 	failed   error // of the last news; it lasts until they are live again
@@ -65,7 +67,8 @@ var errConnecting = errors.New("the first list is not complete yet")
 func newCache(settings *Settings) *cache {
 	c := &cache{
 		settings: settings, failed: errConnecting, changed: make(chan struct{}, 1), services: map[serviceKey]*kubeapi.Service{},
-		slices: map[serviceKey]map[string]*kubeapi.EndpointSlice{}, owners: map[string]serviceKey{}, machines: map[string]machine{}, dirty: map[serviceKey]bool{},
+		slices: map[serviceKey]map[string]*kubeapi.EndpointSlice{}, owners: map[string]serviceKey{},
+		machines: map[string]machine{}, peers: map[string]peer{}, dirty: map[serviceKey]bool{},
 	}
 	for i := range c.feeds {
 		c.feeds[i].err = errConnecting
@@ -194,6 +197,8 @@ func keepNode(n *kubeapi.Node) bool {
 }
 
 func (c *cache) putNode(n *kubeapi.Node, exists bool) {
+	c.putPeer(n, exists)
+
 	name, now := n.Metadata.Name, machineOf(n)
 	switch old, known := c.machines[name]; {
 	case exists && known && old == now: // most changes of a Node are heartbeats
@@ -206,9 +211,36 @@ func (c *cache) putNode(n *kubeapi.Node, exists bool) {
 	c.shared = nil
 }
 
+// putPeer keeps a node's readiness apart from its machine, because each change of a machine translates all Services again.
+func (c *cache) putPeer(n *kubeapi.Node, exists bool) {
+	p, hasAddress := peerOf(n)
+	switch {
+	case !exists || !hasAddress:
+		delete(c.peers, p.name)
+	case c.peers[p.name] == p:
+		return
+	default:
+		c.peers[p.name] = p
+	}
+	c.sorted = nil
+}
+
 func (c *cache) clearNodes() {
 	clear(c.machines)
+	clear(c.peers)
 	c.shared = nil
+	c.sorted = nil
+}
+
+// sortedPeers returns the last known nodes by name, even while a resource is behind. The list must not be modified.
+func (c *cache) sortedPeers() []peer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.sorted == nil {
+		c.sorted = slices.SortedFunc(maps.Values(c.peers), func(a, b peer) int { return cmp.Compare(a.name, b.name) })
+	}
+	return c.sorted
 }
 
 // picture describes the objects that [cache.take] has returned so far.

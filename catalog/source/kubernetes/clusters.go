@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog/source"
@@ -18,6 +19,8 @@ type Cluster struct {
 	// Lapse says why no agent keeps the rows current. It is empty while one does.
 	Lapse   string
 	Refused Refusals
+	// Distrusted are the Kubernetes nodes whose silence the writer ignores.
+	Distrusted []string
 
 	uid         string
 	renamedTo   string // the name under which an agent copies the same cluster, if this copy has lapsed
@@ -31,7 +34,7 @@ func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
 		if name := clusterOf(n); name != "" {
 			l := readLease(snap, name)
 			all = append(all, Cluster{
-				Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now), Refused: l.Refused,
+				Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now), Refused: l.Refused, Distrusted: l.Distrusted,
 				uid: l.ClusterUID, neverCopied: l.Confirmed.IsZero() && len(snap.InstancesOn(n.Name)) == 0,
 			})
 		}
@@ -68,7 +71,20 @@ func (c Cluster) report(now time.Time) source.Copy {
 		first := slices.MinFunc(c.Refused, func(a, b Refusal) int { return a.Since.Compare(b.Since) })
 		out.Error, out.Since = c.Refused.String(), first.Since
 	}
+
+	if c.Lapse == "" && len(c.Distrusted) > 0 {
+		out.Notes = []source.Note{{Text: c.describeDistrust()}}
+	}
 	return out
+}
+
+func (c Cluster) describeDistrust() string {
+	nodes := strings.Join(c.Distrusted, ", ")
+	if len(c.Distrusted) == maxDistrusted {
+		nodes += "; the log of the writing agent may name more"
+	}
+	return fmt.Sprintf("nodes of the Kubernetes cluster %s did not answer on port %d for a minute in total, although they were ready. "+
+		"If one of them dies within the next hour, its pods stay in DNS until Kubernetes notices: %s", c.Name, knockPort, nodes)
 }
 
 // removalCommand returns the shell command that removes the copy of a cluster.

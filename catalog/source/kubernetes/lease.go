@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -30,6 +31,8 @@ const (
 	renewInterval = 30 * time.Second
 	// leaseTime is how long a lease lasts without a renewal, although its holder's agent is alive.
 	leaseTime = 3 * renewInterval
+	// maxDistrusted limits the size of the lease. The holder logs all such nodes.
+	maxDistrusted = 20
 )
 
 // lease says which agent writes a cluster's rows, and how old they are. It is stored as JSON in the notes of a check, so
@@ -40,6 +43,7 @@ type lease struct {
 	Confirmed  time.Time `json:",omitzero"`  // when the holder last reached the cluster's storage
 	Error      string    `json:",omitempty"` // why the holder does not follow the cluster
 	Refused    Refusals  `json:",omitempty"` // no reason for a takeover, because the next agent would get them too
+	Distrusted []string  `json:",omitempty"` // the Kubernetes nodes whose silence the holder ignores, for doctor
 
 	stored *catalog.Check // nil: there is no lease
 }
@@ -72,7 +76,7 @@ func (l *lease) lapse(snap *state.Snapshot, now time.Time) string {
 // needsRenewal reports whether the holder must replace the lease by next. written is when it last wrote one.
 func (l *lease) needsRenewal(next *lease, written, now time.Time) bool {
 	switch {
-	case !l.Refused.sameServices(next.Refused):
+	case !l.Refused.sameServices(next.Refused), !slices.Equal(l.Distrusted, next.Distrusted):
 		return true
 	case l.Error == "" && next.Error == "":
 		return !next.Confirmed.Equal(l.Confirmed) && now.Sub(l.Confirmed).Abs() >= renewInterval

@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/owndelay"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/tokenfile"
 	"muster/catalog/pkg/wait"
@@ -37,6 +38,7 @@ type Agent struct {
 	Room             func(*state.Snapshot) error // returns an error if the catalog has no room for a new instance
 	Guard            func() *catalog.Guard       // returns the present default guard, or nil
 	Network          sockets.Network             // nil means the host's network
+	OwnDelay         *owndelay.Meter             // may be nil
 }
 
 // Source copies one cluster while its agent holds the lease, and otherwise stands by.
@@ -47,6 +49,7 @@ type Source struct {
 	// Only Run uses the rest.
 	handle    *source.Handle
 	writer    writer
+	lookout   *lookout
 	role      role      // at the last look
 	confirmed time.Time // of the last news, if they came from the cluster of the lease
 	renewed   time.Time // when this agent last wrote the lease
@@ -95,6 +98,11 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 	work.Go(func() {
 		objects.follow(ctx, &kubeapi.Client{Kubeconfig: s.settings.Kubeconfig, Context: s.settings.Context, Network: s.agent.Network})
 	})
+
+	// A standby knocks too. If the writer's node dies, the standby takes over, and must already know that the node is silent.
+	s.lookout = newLookout(&s.agent, h.Logger)
+	work.Go(func() { s.lookout.run(ctx, objects.sortedPeers) })
+
 	select {
 	case <-s.agent.Current:
 	case <-ctx.Done():
@@ -108,6 +116,7 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 		// The lease and the health of its holder are checks.
 		checks, rows := snap.ChecksIndex().Changed, snap.NodeIndex(nodeName(s.settings.Cluster)).Changed
 		s.writer.setGuard(s.agent.Guard())
+		s.writer.setSilent(s.lookout.findings().silent)
 		for key, o := range news.changed {
 			s.writer.want(key, s.settings.translate(o))
 		}
@@ -124,6 +133,7 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 		backoff.Reset()
 		select {
 		case <-objects.changed:
+		case <-s.lookout.changed:
 		case <-checks:
 		case <-rows:
 		case <-ticker.C:
@@ -239,6 +249,10 @@ func (s *Source) createNodes(ctx context.Context, snap *state.Snapshot) error {
 // nextLease returns a lease with this agent as its holder. problem says why it does not follow the cluster, or is nil.
 func (s *Source) nextLease(l lease, problem error) lease {
 	l.Agent, l.Error, l.Refused = s.agent.Node, "", s.writer.refusals()
+
+	distrusted := s.lookout.findings().distrusted
+	l.Distrusted = distrusted[:min(len(distrusted), maxDistrusted)]
+
 	if problem != nil {
 		l.Error = problem.Error()
 	}

@@ -36,6 +36,7 @@ type world struct {
 	network *memnet.Network
 	hosts   byte
 	state   *state.State
+	adapt   func(*Agent) // changes the agents that start; may be nil
 
 	mu     sync.Mutex
 	writes int                         // of rows, by sources
@@ -169,9 +170,13 @@ func (w *world) start(node, name string, c fakeCluster) *fakeAgent {
 		}
 		return nil
 	}
+	agent := Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Guard: a.guard.Load, Network: host}
+	if w.adapt != nil {
+		w.adapt(&agent)
+	}
 	a.sources.Add(NewSource(
 		Settings{Cluster: name, Kubeconfig: c.kubeconfig, Namespaces: map[string][]string{"shop": {"*"}}},
-		Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Guard: a.guard.Load, Network: host},
+		agent,
 	), slog.New(slog.NewTextHandler(&a.log, nil)))
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup

@@ -184,7 +184,7 @@ func TestInstances(t *testing.T) {
 			}
 			var got []string
 			for _, name := range slices.Sorted(maps.Keys(s.targets)) {
-				i, check := s.rows("shop/web/"+name, nil)
+				i, check := s.rows("shop/web/"+name, nil, nil)
 				got = append(got, describe(i, check))
 				d := catalog.ServiceDefinition{Name: i.Name, Address: i.Address, Port: i.Port, Ports: i.Ports, Locality: i.Locality}
 				if invalid := d.Validate(); len(invalid) > 0 {
@@ -218,7 +218,7 @@ func TestOnlyWhatMayRecoverHasTheGuard(t *testing.T) {
 				parse[[]*kubeapi.EndpointSlice](t, "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1, conditions: "+conditions+"}]}]"),
 				machines,
 			})
-			if i, _ := s.rows("shop/web/"+target, new(catalog.Guard)); (i.Guard != nil) != want {
+			if i, _ := s.rows("shop/web/"+target, new(catalog.Guard), nil); (i.Guard != nil) != want {
 				t.Errorf("%s with %s has the guard %v", target, conditions, i.Guard)
 			}
 		}
@@ -253,7 +253,7 @@ func TestATerminatingPodKeepsOnlyAddressesThatLeadToAllPods(t *testing.T) {
 			map[string]machine{"n1": machineOf(node)},
 		})
 
-		instance, check := s.rows("shop/web/"+row.target, new(catalog.Guard))
+		instance, check := s.rows("shop/web/"+row.target, new(catalog.Guard), nil)
 		if passes := check.Status == catalog.Passing; passes != row.stays {
 			t.Errorf("%s: its check is %s", row.name, check.Status)
 		}

@@ -27,6 +27,7 @@ type writer struct {
 	wanted map[serviceKey]service
 	count  int // of wanted instances
 	guard  *catalog.Guard
+	silent nodeNames
 
 	active  bool            // the fields below are up to date
 	version uint64          // of the catalog at the last pass
@@ -76,6 +77,24 @@ func (w *writer) want(key serviceKey, now service) {
 func (w *writer) setGuard(g *catalog.Guard) {
 	if !w.guard.Equal(g) {
 		w.guard, w.active = g, false
+	}
+}
+
+// setSilent sets the nodes whose instances are late. They do not pass through the cache, whose changes wait for the API
+// server, because the API server may have died with the node.
+func (w *writer) setSilent(now nodeNames) {
+	before := w.silent
+	w.silent = now
+	if !w.active || slices.Equal(before, now) {
+		return
+	}
+
+	for key, s := range w.wanted {
+		for name, t := range s.targets {
+			if before.has(t.node) != now.has(t.node) {
+				w.pending[key.instanceID(name)] = true
+			}
+		}
 	}
 }
 
@@ -134,7 +153,7 @@ type changes struct {
 func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*changes) {
 	key, _ := splitID(id)
 	s, node := w.wanted[key], nodeName(w.cluster)
-	want, check := s.rows(id, w.guard)
+	want, check := s.rows(id, w.guard, w.silent)
 	have := snap.Instance(node, id)
 	var registration, update, removal []command.TxnOp
 	if have != nil && catalog.EqualFold(have.Meta[metaCluster], w.cluster) {
@@ -183,8 +202,10 @@ func requireRoom(snap *state.Snapshot, node string, i *catalog.Instance, c *cata
 
 // hasResult reports whether a stored check, which may be nil, has the owner and the result of the wanted one.
 func hasResult(stored, want *catalog.Check) bool {
-	return stored != nil && stored.ServiceID == want.ServiceID && stored.Status == want.Status &&
-		catalog.StoredAs(want.Output, stored.Output)
+	if stored == nil || stored.ServiceID != want.ServiceID {
+		return false
+	}
+	return stored.Status == want.Status && stored.Condition == want.Condition && catalog.StoredAs(want.Output, stored.Output)
 }
 
 func setInstance(i *catalog.Instance) command.TxnOp {
