@@ -58,6 +58,9 @@ func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 
 	direct := lookupHost(ctx, resolverAt(dialAddr(at)), name)
 	system := lookupHost(ctx, net.DefaultResolver, name)
+	if runsInPod() {
+		return evaluateLookupsInPod(name, at, direct, system)
+	}
 	found := evaluateLookups(name, at, direct, system)
 
 	systemReplies := system.err == nil || system.notFound()
