@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Takes a real cluster through outages and harmless events, and saves the scrapes of each state. promtool then plays them
-# to the unchanged rules, for as long as such events last.
+# to the unchanged rules, for as long as such events last. outages.md says which alert each kind of outage should fire.
 # Usage: contrib/test/outages/run.sh [MUSTER-BINARY]
 . "$(dirname "$0")/../lib.sh"
 require redis-server:redis-server promtool:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 nft:nftables python3:python3
