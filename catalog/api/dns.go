@@ -194,7 +194,7 @@ type ExplainedCheck struct {
 	OrBefore    bool       // the status may be older: Since is when this agent first saw it
 	// Transitions are the last status changes, oldest first. They are null if only another agent knows.
 	Transitions []CheckTransition
-	// Late and LateCause are as in [CheckStanding].
+	// Late and LateCause are as in [CheckStanding]. The cause can also be "silent-node", for an instance from Kubernetes.
 	Late      bool   `json:",omitempty"`
 	LateCause string `json:",omitempty"`
 	// DrainOver is as in [CheckStanding].
