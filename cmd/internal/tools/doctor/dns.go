@@ -59,7 +59,7 @@ func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 	direct := lookupHost(ctx, resolverAt(dialAddr(at)), name)
 	system := lookupHost(ctx, net.DefaultResolver, name)
 	if runsInPod() {
-		return evaluateLookupsInPod(name, at, direct, system)
+		return evaluateLookupsInPod(name, at, direct, system, system.err != nil && asksClusterDNS(ctx))
 	}
 	found := evaluateLookups(name, at, direct, system)
 

@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"context"
+	"net"
 	"os"
 
 	"muster/catalog/api"
@@ -20,12 +22,23 @@ func evaluateDistrust(s api.AgentSource) (found []Finding) {
 // runsInPod reports whether doctor runs in a pod. Kubernetes sets this variable in every container.
 func runsInPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
 
-// evaluateLookupsInPod is evaluateLookups for a pod, where nobody can change the resolver. The agents' pods use that of
+// asksClusterDNS reports whether the resolver of doctor's pod is the cluster's DNS, which knows the API server's Service.
+func asksClusterDNS(ctx context.Context) bool {
+	return lookupHost(ctx, net.DefaultResolver, "kubernetes.default.svc").err == nil
+}
+
+// evaluateLookupsInPod is evaluateLookups for a pod, whose resolver is chosen by Kubernetes. The agents' pods use that of
 // their node, which does not have to know the zone, because applications ask the cluster's DNS.
-func evaluateLookupsInPod(name, at string, direct, system lookup) []Finding {
-	if direct.err != nil || system.err == nil {
+func evaluateLookupsInPod(name, at string, direct, system lookup, isClusterDNS bool) []Finding {
+	switch {
+	case direct.err != nil, system.err == nil:
 		return evaluateLookups(name, at, direct, system)
+	case isClusterDNS:
+		return warn("let CoreDNS forward the zone to the agents: see integrate/kubernetes.md",
+			"the cluster's DNS does not find %s, but the agent at %s does", name, at)
+	case !system.notFound():
+		return warn("check the servers in the pod's /etc/resolv.conf", "the pod's resolver does not answer for %s: %s", name, system.reason())
 	}
-	return ok("%s is %s, from the agent. Pods find it if CoreDNS forwards the zone, which doctor cannot test from this pod: "+
-		"see integrate/kubernetes.md", name, shortList(direct.addresses))
+	return ok("%s is %s, from the agent. This pod does not use the cluster's DNS, so doctor cannot test what other pods get",
+		name, shortList(direct.addresses))
 }
