@@ -13,6 +13,8 @@ const (
 	missesOfAbsence = 2
 	// graceTime is a little longer than Kubernetes needs by default to give up on a node.
 	graceTime = time.Minute
+	// unheardPause is the time between two knocks at an unheard node. A firewall may drop and log all of them.
+	unheardPause = 10 * time.Second
 )
 
 // outcome is the result of one knock.
@@ -40,7 +42,7 @@ const (
 	suspect
 	// The instances of a silent node are late.
 	silent
-	// An excused node is like an unheard one, but has stopped answering together with many others.
+	// An excused node has stopped answering together with many others. It becomes unheard after graceTime.
 	excused
 )
 
@@ -49,10 +51,11 @@ type attendance struct {
 	peer
 	address netip.Addr // the one to knock at
 
-	standing  standing
-	heard     time.Time // the last answer
-	misses    int       // since then
-	firstMiss time.Time // of those
+	standing   standing
+	heard      time.Time // the last answer
+	misses     int       // since then
+	firstMiss  time.Time // of those
+	restsUntil time.Time // an unheard node gets no knock before this
 
 	allowance allowance
 }
@@ -66,7 +69,8 @@ func (n *attendance) note(o outcome, began time.Time) {
 	switch {
 	case o == answered:
 		n.noteAnswer(began)
-	case n.standing == unheard, n.standing == excused:
+	case n.standing == unheard:
+		n.restsUntil = began.Add(unheardPause)
 		n.tryOtherFamily()
 	case o == missed:
 		n.noteMiss(began)
@@ -114,6 +118,8 @@ func (n *attendance) judge(now time.Time) {
 	switch {
 	case n.standing == suspect && now.Sub(n.firstMiss) > graceTime: // this agent was frozen, or could not knock
 		n.standing = unheard
+	case n.standing == excused && now.Sub(n.firstMiss) > graceTime:
+		n.standing = unheard
 	case n.standing == suspect && n.misses >= missesOfSilence:
 		n.standing = silent
 	case n.standing == silent && n.allowance.isSpent():
@@ -127,6 +133,11 @@ func (n *attendance) isDistrusted() bool { return n.allowance.isWasted() }
 
 // needsFollowUp reports whether the node gets a knock in every round.
 func (n *attendance) needsFollowUp() bool { return n.standing == suspect || n.standing == silent }
+
+// takesTurns reports whether the node gets a knock when its turn comes.
+func (n *attendance) takesTurns(now time.Time) bool {
+	return !n.needsFollowUp() && !now.Before(n.restsUntil)
+}
 
 // isExpected reports whether it would be news if the node did not answer.
 func (n *attendance) isExpected() bool { return !n.down && !n.isDistrusted() }

@@ -63,7 +63,7 @@ func (l *lookout) run(ctx context.Context, peers func() []peer) {
 		began := time.Now()
 		call.update(peers())
 
-		nodes := call.nextRound()
+		nodes := call.nextRound(began)
 		outcomes := parallel.Map(len(nodes), knocksPerRound, func(i int) outcome { return l.knock(ctx, nodes[i].address) })
 		if ctx.Err() != nil {
 			return

@@ -223,7 +223,12 @@ func TestThreeLostKnocksInARowMeanNothing(t *testing.T) {
 
 		var knocks atomic.Int32
 		w.hide(func(n int) bool { return n == 2 && knocks.Add(1)%4 != 0 })
-		w.expectNoneLate(time.Minute)
+		w.takeWrites()
+		time.Sleep(time.Minute)
+
+		if n := w.takeWrites(); n > 0 {
+			t.Errorf("%d rows were written", n)
+		}
 	})
 }
 
@@ -236,6 +241,22 @@ func TestAFirewallThatBlocksThePortFromTheStartCostsNothing(t *testing.T) {
 
 		w.hide(only(2, 3))
 		w.expectLate(1)
+	})
+}
+
+func TestANodeThatNeverAnswersGetsFewKnocks(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var knocks atomic.Int32
+		w.hide(func(int) bool {
+			knocks.Add(1)
+			return true
+		})
+		w.start("a", "prod", w.withNodes(1))
+		time.Sleep(time.Minute)
+
+		if got := knocks.Load(); got < 5 || got > 7 {
+			t.Errorf("it got %d knocks in a minute, want one in %s", got, unheardPause)
+		}
 	})
 }
 
@@ -376,7 +397,7 @@ func TestOldEvidenceMakesNoNodeSilent(t *testing.T) {
 			now := time.Unix(0, 0)
 			round := func(o outcome) findings {
 				now = now.Add(knockTime)
-				call.nextRound()[0].note(o, now)
+				call.nodes[0].note(o, now)
 				return call.judge(now)
 			}
 
@@ -526,5 +547,62 @@ func TestTheWriterRestoresALostCondition(t *testing.T) {
 		c := w.lateChecks()[0]
 		w.must(&command.SetStatus{Node: c.Node, CheckID: c.ID, Status: c.Status, Output: c.Output})
 		w.expectLate(1)
+	})
+}
+
+func TestASilenceEndsWithoutItsWriter(t *testing.T) {
+	die := func(w *world, writer *fakeAgent) {
+		writer.cutOff.Store(true)
+		w.setCondition("a", health.Dead)
+	}
+
+	for _, row := range []struct {
+		name   string
+		fault  func(*world, fakeCluster, *fakeAgent)
+		within time.Duration
+	}{
+		{"the only agent stops", func(_ *world, _ fakeCluster, writer *fakeAgent) { writer.stop() }, 0},
+		{"the writer dies, and the standby cannot take over", func(w *world, c fakeCluster, writer *fakeAgent) {
+			w.start("b", "prod", c)
+			die(w, writer)
+		}, graceTime + 2*scanInterval},
+		{"the writer crashes, and cannot list the cluster again", func(w *world, c fakeCluster, writer *fakeAgent) {
+			die(w, writer)
+			writer.stop()
+			w.start("a", "prod", c)
+		}, graceTime + 2*scanInterval},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				c := w.withNodes(3)
+				writer := w.start("a", "prod", c)
+				time.Sleep(recovery)
+
+				c.fail("/")
+				w.hide(only(2))
+				w.expectLate(1)
+
+				row.fault(w, c, writer)
+				time.Sleep(row.within)
+				w.expectNoneLate(recovery)
+			})
+		})
+	}
+}
+
+func TestAStandbyLeavesTheSilencesOfAWorkingWriterAlone(t *testing.T) {
+	inWorld(t, func(w *world) {
+		c := w.watchNodes(3)
+		w.start("b", "prod", c)
+		c.fail("/") // so the lease lapses
+		time.Sleep(recovery)
+
+		w.takeWrites()
+		w.hide(only(2))
+		time.Sleep(2 * graceTime)
+
+		if n := w.takeWrites(); n != 2 {
+			t.Errorf("%d rows were written, want the beginning and the end of one silence", n)
+		}
 	})
 }

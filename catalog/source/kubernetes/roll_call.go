@@ -11,7 +11,7 @@ const knocksPerRound = 50
 // rollCall decides which nodes get the next knocks, and which are silent. It has no clock and does no I/O.
 type rollCall struct {
 	nodes []*attendance // sorted by name
-	turn  int           // the index of the node whose turn is next
+	turn  int           // the index of the node that had the last turn
 }
 
 // findings are what one agent thinks of the nodes. They must not be modified.
@@ -59,7 +59,7 @@ func (c *rollCall) update(peers []peer) {
 }
 
 // nextRound returns the nodes to knock at: those that are being followed up, and as many others in turn as fit.
-func (c *rollCall) nextRound() []*attendance {
+func (c *rollCall) nextRound(now time.Time) []*attendance {
 	var round []*attendance
 	for _, n := range c.nodes {
 		if n.needsFollowUp() {
@@ -73,7 +73,7 @@ func (c *rollCall) nextRound() []*attendance {
 		}
 
 		c.turn = (c.turn + 1) % len(c.nodes)
-		if n := c.nodes[c.turn]; !n.needsFollowUp() {
+		if n := c.nodes[c.turn]; n.takesTurns(now) {
 			round = append(round, n)
 		}
 	}

@@ -50,6 +50,7 @@ type Source struct {
 	handle    *source.Handle
 	writer    writer
 	lookout   *lookout
+	silences  silenceWatch
 	role      role      // at the last look
 	confirmed time.Time // of the last news, if they came from the cluster of the lease
 	renewed   time.Time // when this agent last wrote the lease
@@ -78,9 +79,9 @@ func (s *Source) Refuse(command.Command) error { return nil }
 const (
 	// tick is the longest time between two steps. It drives renewals, expiry and retries.
 	tick = time.Second
-	// scanInterval is the time between two searches for old names, which read all nodes.
+	// scanInterval is the time between two searches for old names, which read all nodes, or for abandoned silences.
 	scanInterval = 10 * time.Second
-	// releaseTimeout limits how long the release of the lease delays a stop.
+	// releaseTimeout limits how long each of the last writes delays a stop.
 	releaseTimeout = time.Second
 )
 
@@ -152,6 +153,7 @@ func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) erro
 		return err
 	}
 	s.confirmed = news.confirmed
+	s.endAbandonedSilences(ctx, snap, &l, now)
 	if s.role == standby {
 		s.testToken(ctx, &l, now)
 		return nil
@@ -284,6 +286,8 @@ func (s *Source) release(ended context.Context) {
 	if !catalog.EqualFold(l.Agent, s.agent.Node) {
 		return
 	}
+	s.endSilencesAtStop(ended, &l)
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ended), releaseTimeout)
 	defer cancel()
 	if err := s.writeLease(ctx, s.nextLease(l, errors.New("it has stopped"))); err != nil {
