@@ -35,3 +35,7 @@ await_callers
 
 step 'neither the agent nor doctor complains of the pod'
 pod_is_sound
+has_no 'resolver plan' "$tmp/doctor.json"
+
+# Each agent knocks at the gossip port of the other twice a second.
+kubectl -n muster logs -l app.kubernetes.io/name=muster --tail -1 | has_no -E 'does not answer|memberlist.*(stream|receive)'

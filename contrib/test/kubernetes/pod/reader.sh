@@ -56,6 +56,13 @@ apply_agents() {
   await_pods muster muster
 }
 
+# allow_shop_names adds shop-* to the names that the agents may copy. A second call changes nothing.
+allow_shop_names() {
+  sed -i 's/shop = \["web"\]/shop = ["web", "shop-*"]/' "$desk/agents.yaml"
+  on_server "$guide" 'muster acl policy update'
+  apply_agents
+}
+
 # roll NAMESPACE DEPLOYMENT
 roll() {
   kubectl -n "$1" rollout restart "deployment/$2"

@@ -9,9 +9,7 @@ kubectl -n shop patch service shop-balanced --subresource status \
 kubectl -n shop wait pod/cart --for condition=Ready --timeout 120s
 is NXDOMAIN response from_host shop-balanced
 
-sed -i 's/shop = \["web"\]/shop = ["web", "shop-*"]/' "$desk/agents.yaml"
-on_server "$guide" 'muster acl policy update'
-without_loss apply_agents
+without_loss allow_shop_names
 soon 'a pod finds the new Service' $balancer from_pod shop-balanced
 soon 'the host finds its pod' "$(kubectl -n shop get pod cart -o 'jsonpath={.status.podIP}')" from_host shop-pods
 soon 'the host finds its node' "$(kubectl -n shop get pod cart -o 'jsonpath={.status.hostIP}')" from_host shop-nodes
