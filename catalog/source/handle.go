@@ -19,7 +19,8 @@ type Status struct {
 	Services int       // number of copied instances
 	// PrivatePorts names the ports of containers that are not registered, because they are published only on loopback.
 	PrivatePorts string
-	// Notes say what does not work as it should, such as a container that is not registered as it asks. They must not be modified.
+	// Notes say what does not work as it should, such as a container that is not registered as it asks.
+	// They must not be modified.
 	Notes []Note
 }
 

@@ -34,7 +34,8 @@ func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
 		if name := clusterOf(n); name != "" {
 			l := readLease(snap, name)
 			all = append(all, Cluster{
-				Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now), Refused: l.Refused, Distrusted: l.Distrusted,
+				Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now),
+				Refused: l.Refused, Distrusted: l.Distrusted,
 				uid: l.ClusterUID, neverCopied: l.Confirmed.IsZero() && len(snap.InstancesOn(n.Name)) == 0,
 			})
 		}
@@ -83,8 +84,9 @@ func (c Cluster) describeDistrust() string {
 	if len(c.Distrusted) == maxDistrusted {
 		nodes += "; the log of the writing agent may name more"
 	}
-	return fmt.Sprintf("nodes of the Kubernetes cluster %s did not answer on port %d for a minute in total, although they were ready. "+
-		"If one of them dies within the next hour, its pods stay in DNS until Kubernetes notices: %s", c.Name, knockPort, nodes)
+	return fmt.Sprintf("nodes of the Kubernetes cluster %s did not answer on port %d for a minute in total, "+
+		"although they were ready. If one of them dies within the next hour, its pods stay in DNS until Kubernetes notices: %s",
+		c.Name, knockPort, nodes)
 }
 
 // removalCommand returns the shell command that removes the copy of a cluster.

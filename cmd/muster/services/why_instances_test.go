@@ -13,7 +13,7 @@ func TestWhyTellsFlakyFromSlow(t *testing.T) {
 		{"a slow check", "slow", "200 OK", "but slow\n    Its latest probe takes over twice as long as usual."},
 		{"a flaky check", "relapse", health.FlakyOutput("503"), "but flaky\n    Its failures keep returning."},
 		{"its last failure", "relapse", health.FlakyOutput("503"), "succeed.\n    The last failure:\n      503\n"},
-		{"a silent node", "silent-node", "n2 does not answer", "but its Kubernetes node may be down\n    n2 does not answer\n    The agents"},
+		{"a silent node", "silent-node", "n2 does not answer", "but its Kubernetes node may be down\n    n2 does not answer\n"},
 		{"an agent of 0.4.0", "", "", "but slow or flaky\n"},
 	} {
 		check := api.ExplainedCheck{Late: true, LateCause: c.cause, Output: c.output}

@@ -37,7 +37,8 @@ func evaluateLookupsInPod(name, at string, direct, system lookup, isClusterDNS b
 		return warn("let CoreDNS forward the zone to the agents: see integrate/kubernetes.md",
 			"the cluster's DNS does not find %s, but the agent at %s does", name, at)
 	case !system.notFound():
-		return warn("check the servers in the pod's /etc/resolv.conf", "the pod's resolver does not answer for %s: %s", name, system.reason())
+		return warn("check the servers in the pod's /etc/resolv.conf",
+			"the pod's resolver does not answer for %s: %s", name, system.reason())
 	}
 	return ok("%s is %s, from the agent. This pod does not use the cluster's DNS, so doctor cannot test what other pods get",
 		name, shortList(direct.addresses))

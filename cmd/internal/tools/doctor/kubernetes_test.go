@@ -10,7 +10,9 @@ import (
 
 func TestDoctorNamesDistrustedNodes(t *testing.T) {
 	source := api.AgentSource{Kind: "kubernetes", Name: "prod", Current: true, Services: 3, Problems: []string{"n2 did not answer"}}
-	findingsCase{"one node", evaluateSources([]api.AgentSource{source}), "ok 3 services from kubernetes (prod)\nwarn n2 did not answer"}.check(t)
+	found := evaluateSources([]api.AgentSource{source})
+
+	findingsCase{"one node", found, "ok 3 services from kubernetes (prod)\nwarn n2 did not answer"}.check(t)
 }
 
 func TestLookupsInAPod(t *testing.T) {
