@@ -27,10 +27,9 @@ type Cluster struct {
 	neverCopied bool
 }
 
-// Clusters returns all clusters that have rows in a catalog. It scans the nodes.
+// Clusters returns all clusters that have rows in a catalog.
 func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
-	nodes, _ := snap.Nodes()
-	for _, n := range nodes {
+	for _, n := range snap.NodesWithPrefix(nodeName("")) {
 		if name := clusterOf(n); name != "" {
 			l := readLease(snap, name)
 			all = append(all, Cluster{

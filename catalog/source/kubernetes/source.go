@@ -79,7 +79,7 @@ func (s *Source) Refuse(command.Command) error { return nil }
 const (
 	// tick is the longest time between two steps. It drives renewals, expiry and retries.
 	tick = time.Second
-	// scanInterval is the time between two searches for old names, which read all nodes, or for abandoned silences.
+	// scanInterval is the time between two searches for old names, or for abandoned silences.
 	scanInterval = 10 * time.Second
 	// releaseTimeout limits how long each of the last writes delays a stop.
 	releaseTimeout = time.Second

@@ -11,7 +11,7 @@ import (
 
 // switches are the query parameters that Consul turns on whatever their value is. Clients rely on that, and send values
 // such as "yes". But whoever writes ?recurse=false does not want a whole tree deleted.
-var switches = [...]string{"recurse", "keys", "raw", "stale", "consistent", "cached", "expanded", "pretty"}
+var switches = [...]string{"recurse", "keys", "locked", "raw", "stale", "consistent", "cached", "expanded", "pretty"}
 
 // parseQuery returns a request's parameters without the switches that are turned off. They are also missing from the URL
 // of the returned request, so they stay off wherever that is forwarded to.
