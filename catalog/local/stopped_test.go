@@ -43,7 +43,7 @@ func (h *containerHost) forgetContainersOnDisk() {
 	must(h.t, err)
 
 	for _, c := range checks {
-		must(h.t, d.write(fileOf(d.checks, c.def.ID), record{Check: &c.def}))
+		must(h.t, d.save([]file{{fileOf(d.checks, c.def.ID), &record{Check: &c.def}}}))
 	}
 }
 
@@ -68,7 +68,7 @@ func (h *containerHost) play(step string) {
 		(&Registrar{store: h.store}).ForgetContainer(words[1])
 	case "old-release": // it saves maintenance without its container
 		def := maintenanceCheck("a", "disk", time.Time{})
-		err = h.store.disk.write(fileOf(h.store.disk.checks, def.ID), record{Check: &def})
+		err = h.store.disk.save([]file{{fileOf(h.store.disk.checks, def.ID), &record{Check: &def}}})
 	case "roll-back":
 		h.forgetContainersOnDisk()
 	default:

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"time"
 
 	"muster/catalog"
@@ -10,7 +11,7 @@ import (
 // and none inside a service. The store's own registrations win, so a second call completes one that a crash ended.
 //
 // A check that cannot run here is registered as critical, because its service would look healthy without it. leftOut
-// has the reasons for invalid services, and for checks without a service. After err, nothing has changed.
+// has the reasons for invalid services, and for checks without a service. If err is nil, all the others are on disk.
 func (s *Store) TakeOver(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (leftOut []error, err error) {
 	err = s.change(func(e *edit) error {
 		added := map[string]bool{}
@@ -45,10 +46,22 @@ func (s *Store) TakeOver(services []catalog.ServiceDefinition, checks []catalog.
 		return nil
 	})
 
-	if err == nil && s.disk != nil {
-		<-s.startSave() // however slow the disk is, because the caller then records that the registrations are adopted
+	if err != nil || s.disk == nil {
+		return leftOut, err
 	}
-	return leftOut, err
+	return leftOut, s.awaitDurable()
+}
+
+// awaitDurable waits until all registrations would survive a power cut, however slow the disk is. The caller then records
+// that they are adopted, and Consul's copy of them is deleted.
+func (s *Store) awaitDurable() error {
+	<-s.startSave()
+	if err := s.Unsaved(); err != nil {
+		return err
+	}
+
+	// An earlier attempt may have crashed before it had synced the directories of the files that this store has loaded.
+	return errors.Join(s.disk.syncDir(s.disk.services), s.disk.syncDir(s.disk.checks))
 }
 
 // admitInherited returns a check of another agent in a form that the store can hold. It accepts a script even if

@@ -3,8 +3,6 @@ package local
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -100,7 +98,7 @@ func (s *Store) ReadToken(checkID string, own acl.AgentTokens) string {
 // a reader of record version 1 rejects unknown fields.
 type tokenFiles struct {
 	dir  string
-	have map[string]bool // names of the existing files
+	have map[string]bool // names of the files that may exist
 }
 
 // tokenRecord holds the tokens of one record: that of the service or check, and those of attached checks by ID. Its
@@ -153,9 +151,42 @@ func (t *tokenFiles) restore(path string, r *record) error {
 	return nil
 }
 
-// save writes a record's tokens, or removes the file if it has none.
-func (t *tokenFiles) save(path string, r record) error {
-	var kept tokenRecord
+// update gives records the token files that they need, with a function that changes files durably. A record that is removed
+// or has no token needs none.
+func (t *tokenFiles) update(files []file, apply func(dir string, contents []content) error) error {
+	var contents []content
+	for _, f := range files {
+		data, err := encodeTokens(f.record)
+		if err != nil {
+			return err
+		}
+
+		name := t.nameFor(f.path)
+		if data != nil || t.have[name] {
+			t.have[name] = true
+			contents = append(contents, content{path: filepath.Join(t.dir, name), data: data})
+		}
+	}
+
+	if err := apply(t.dir, contents); err != nil {
+		return err
+	}
+
+	for _, c := range contents {
+		if c.data == nil {
+			delete(t.have, filepath.Base(c.path))
+		}
+	}
+	return nil
+}
+
+// encodeTokens returns the content of a record's token file, or nil if it has no tokens. r may be nil.
+func encodeTokens(r *record) ([]byte, error) {
+	if r == nil {
+		return nil, nil
+	}
+
+	kept := tokenRecord{Checks: map[string]string{}}
 	if r.Check != nil {
 		kept.Own = string(r.Check.Token)
 	}
@@ -163,36 +194,13 @@ func (t *tokenFiles) save(path string, r record) error {
 		kept.Own = string(r.Service.Token)
 		for _, c := range r.Service.Checks {
 			if c.Token != "" {
-				if kept.Checks == nil {
-					kept.Checks = map[string]string{}
-				}
 				kept.Checks[c.ID] = string(c.Token)
 			}
 		}
 	}
-	if kept.Own == "" && kept.Checks == nil {
-		return t.drop(path)
-	}
-	data, err := json.Marshal(kept)
-	if err != nil {
-		return err
-	}
-	name := t.nameFor(path)
-	if err := atomicfile.Replace(filepath.Join(t.dir, name), data); err != nil {
-		return catalog.Errorf(catalog.Unavailable, "save the token of a registration: %w", err)
-	}
-	t.have[name] = true
-	return nil
-}
 
-func (t *tokenFiles) drop(path string) error {
-	name := t.nameFor(path)
-	if !t.have[name] {
-		return nil
+	if kept.Own == "" && len(kept.Checks) == 0 {
+		return nil, nil
 	}
-	if err := atomicfile.Remove(filepath.Join(t.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	delete(t.have, name)
-	return nil
+	return json.Marshal(kept)
 }

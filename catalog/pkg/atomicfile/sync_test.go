@@ -77,3 +77,41 @@ func TestAFailedFsyncKeepsTheOldFile(t *testing.T) {
 		t.Errorf("the path has %s, want the old content", got)
 	}
 }
+
+func TestManyFilesShareTheSyncOfTheirDirectory(t *testing.T) {
+	dir := t.TempDir()
+	paths := []string{filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "missing")}
+
+	var synced []string
+	replaceFsync(t, func(f *os.File) error {
+		what := "the directory"
+		if f.Name() != dir {
+			what = "a file"
+		}
+		synced = append(synced, fmt.Sprintf("%s, with %s and %s", what, contentOf(paths[0]), contentOf(paths[1])))
+		return nil
+	})
+
+	if err := errors.Join(Place(paths[0], []byte("a")), Place(paths[1], []byte("b")), RemoveEach(paths)); err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{"a file, with nothing and nothing", "a file, with a and nothing", "the directory, with nothing and nothing"}
+	if !slices.Equal(synced, want) {
+		t.Errorf("synced %q, want %q", synced, want)
+	}
+}
+
+func TestSyncEachReportsAnyFailure(t *testing.T) {
+	paths := []string{oldFile(t), oldFile(t), oldFile(t)}
+	replaceFsync(t, func(f *os.File) error {
+		if f.Name() == paths[1] {
+			return syscall.EIO
+		}
+		return nil
+	})
+
+	if err := SyncEach(paths); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the error is %v, want that of fsync", err)
+	}
+}
