@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"muster/catalog"
@@ -93,13 +92,16 @@ func tokensToAdopt(cfg *config.Config, old *consuldata.Agent) (tokens map[string
 }
 
 // resumeHeartbeats gives TTL checks the status that their programs last sent to Consul, unless it has expired.
-func (a Agent) resumeHeartbeats(heartbeats []consuldata.Heartbeat) error {
-	now, defs := time.Now(), a.Store.Definitions()
-	for _, h := range heartbeats {
-		if h.Valid(now) && slices.ContainsFunc(defs, func(d catalog.CheckDefinition) bool { return d.ID == h.CheckID && d.Kind() == catalog.KindTTL }) {
-			if err := a.Registrar.Report(h.CheckID, health.Result{Status: h.Status, Output: h.Output, Seen: now}); err != nil {
-				return fmt.Errorf("check %q: %w", h.CheckID, err)
-			}
+func (a Agent) resumeHeartbeats(heartbeats map[string]consuldata.Heartbeat) error {
+	now := time.Now()
+	for _, def := range a.Store.Definitions() {
+		h, isSaved := heartbeats[def.ID]
+		if !isSaved || !h.Valid(now) || def.Kind() != catalog.KindTTL {
+			continue
+		}
+
+		if err := a.Registrar.Report(def.ID, health.Result{Status: h.Status, Output: h.Output, Seen: now}); err != nil {
+			return fmt.Errorf("check %q: %w", def.ID, err)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 type Agent struct {
 	Services   []catalog.ServiceDefinition // with their tokens, and without checks
 	Checks     []catalog.CheckDefinition   // with their tokens; includes maintenance
-	Heartbeats []Heartbeat                 // also of checks from config files
+	Heartbeats map[string]Heartbeat        // by check ID; also of checks from config files
 	Tokens     map[string]string           // the agent's own, by kind
 }
 
@@ -47,7 +47,7 @@ func ReadAgent(dir string) (*Agent, error) {
 	if !has("node-id", "serf", "services", "checks") || has("local") { // local is where muster saves registrations
 		return nil, fmt.Errorf("%s is not the data directory of a Consul agent", dir)
 	}
-	a := &Agent{}
+	a := &Agent{Heartbeats: map[string]Heartbeat{}}
 	if has(tokensFile) {
 		err = readFile(filepath.Join(dir, tokensFile), func(tokens *map[string]string, _ time.Time) bool { a.Tokens = *tokens; return true })
 	}
@@ -128,7 +128,7 @@ func (a *Agent) addCheck(f *checkFile, registered time.Time) bool {
 	def.ID, def.Name, def.Notes, def.ServiceID, def.Token = f.Check.CheckID, f.Check.Name, f.Check.Notes, f.Check.ServiceID, f.Token
 	def.Status = "" // the status at the registration holds for one TTL, not at every start
 	if def.TTL > 0 && f.Check.Status != catalog.Critical {
-		a.Heartbeats = append(a.Heartbeats, Heartbeat{CheckID: def.ID, Status: f.Check.Status, Expires: registered.Add(def.TTL).Unix()})
+		a.Heartbeats[def.ID] = Heartbeat{CheckID: def.ID, Status: f.Check.Status, Expires: registered.Add(def.TTL).Unix()}
 	}
 	def.PreferHTTP()
 	switch {
@@ -143,6 +143,6 @@ func (a *Agent) addCheck(f *checkFile, registered time.Time) bool {
 
 // addHeartbeat replaces the status of the check's registration, so checks must be read first.
 func (a *Agent) addHeartbeat(h *Heartbeat, _ time.Time) bool {
-	a.Heartbeats = append(slices.DeleteFunc(a.Heartbeats, func(old Heartbeat) bool { return old.CheckID == h.CheckID }), *h)
+	a.Heartbeats[h.CheckID] = *h
 	return true // without it, the check is critical until its next update
 }

@@ -2,8 +2,10 @@ package consuldata
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -56,7 +58,7 @@ func TestStatusOfRegistration(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		equal(t, c.status+" "+c.update, a.Heartbeats, c.want)
+		equal(t, c.status+" "+c.update, slices.Collect(maps.Values(a.Heartbeats)), c.want)
 	}
 }
 
