@@ -28,6 +28,16 @@ type Direction struct {
 	// AlwaysRename gives every copied node a suffix, because Consul agents remove unknown rows from their own nodes. In
 	// muster a copy keeps the node's name until a muster agent takes it.
 	AlwaysRename bool
+
+	disregarded map[string]bool // by folded name
+}
+
+// disregard makes the instances on a node of the destination count as [silent], so that healthy copies join them.
+func (d *Direction) disregard(node string) {
+	if d.disregarded == nil {
+		d.disregarded = map[string]bool{}
+	}
+	d.disregarded[catalog.Fold(node)] = true
 }
 
 // ToMuster returns the direction from Consul to a datacenter of muster.
@@ -195,37 +205,55 @@ const (
 func (d *Direction) ownEndpoints(side []Host) map[endpoint]standing {
 	out := map[endpoint]standing{}
 	for n := range side {
-		h := side[n].onlyFailures()
+		h := &side[n]
+		failed := h.failures()
+		isDisregarded := d.disregarded[catalog.Fold(h.Node.Name)]
+
 		for _, i := range h.Instances {
-			if h.own(i) {
-				e := h.endpoint(i)
-				out[e] = max(out[e], d.standing(h, i))
+			if !h.own(i) {
+				continue
 			}
+
+			is := silent
+			if !isDisregarded {
+				is = d.standing(failed.of(i))
+			}
+			e := h.endpoint(i)
+			out[e] = max(out[e], is)
 		}
 	}
 	return out
 }
 
-// onlyFailures returns the host with only its critical checks. Each instance searches them, and the node of a Kubernetes
-// cluster has thousands of instances.
-func (h *Host) onlyFailures() *Host {
-	out := &Host{Node: h.Node, Instances: h.Instances}
+// failures holds the critical checks of a host by service ID, where "" stands for the node. A host may have thousands of
+// instances, and all their checks are critical when its agent has just registered them.
+type failures map[string][]*catalog.Check
+
+func (h *Host) failures() failures {
+	out := failures{}
 	for _, c := range h.Checks {
 		if c.Status == catalog.Critical {
-			out.Checks = append(out.Checks, c)
+			out[c.ServiceID] = append(out[c.ServiceID], c)
 		}
 	}
 	return out
+}
+
+// of returns those that affect an instance.
+func (f failures) of(i *catalog.Instance) []*catalog.Check { return slices.Concat(f[""], f[i.ID]) }
+
+// confirmed reports whether one of them affects an instance, and is not just a short restart.
+func (f failures) confirmed(i *catalog.Instance) bool {
+	return slices.ContainsFunc(f.of(i), health.Confirmed)
 }
 
 // standing judges an instance of the destination. A program reports to one agent only, so its TTL check at the other
 // one has expired or was never updated. A failed agent of Consul says nothing about its host either, because muster's
 // agent may have replaced it. A failed agent of muster does count: Consul notices a dead host seconds later.
-func (d *Direction) standing(h *Host, i *catalog.Instance) standing {
+func (d *Direction) standing(critical []*catalog.Check) standing {
 	out := healthy
-	for _, c := range h.Checks {
+	for _, c := range critical {
 		switch {
-		case c.Status != catalog.Critical || c.ServiceID != "" && c.ServiceID != i.ID:
 		case c.ID == catalog.SerfHealth && d.AlwaysRename:
 			return silent
 		case c.Type == string(catalog.KindTTL) && (c.Output == "" || strings.HasPrefix(c.Output, "TTL expired")):
@@ -246,9 +274,4 @@ func (h *Host) health(i *catalog.Instance) catalog.Status {
 		}
 	}
 	return worst
-}
-
-// hasFailed reports whether a check that affects an instance is critical, and not just in a short restart.
-func (h *Host) hasFailed(i *catalog.Instance) bool {
-	return slices.ContainsFunc(h.Checks, func(c *catalog.Check) bool { return (c.ServiceID == "" || c.ServiceID == i.ID) && health.Confirmed(c) })
 }

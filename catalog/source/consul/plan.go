@@ -117,12 +117,13 @@ func (d *Direction) copyOf(h *Host, name, id string, taken map[endpoint]standing
 	node := d.node(h.Node, name, id)
 	out := &Host{Node: &node}
 	with := map[string]bool{"": true}
+	failed := h.failures()
 	for _, i := range h.Instances {
 		e := h.endpoint(i)
 		if e.address == "" { // its copy would be answered with noAddress
 			continue
 		}
-		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && !h.hasFailed(i)) {
+		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && !failed.confirmed(i)) {
 			out.Instances = append(out.Instances, d.instance(i, name))
 			with[i.ID] = true
 		}

@@ -34,6 +34,7 @@ type serviceCopier struct {
 	keep   time.Duration
 	report func(copies int, err error) // receives the status after each round
 
+	switches         switches
 	lossGuard        lossGuard
 	attempts         attempts
 	unreachableSince time.Time // zero while from is reachable
@@ -90,7 +91,8 @@ func (w *serviceCopier) round(ctx context.Context, from, to view, now time.Time)
 		}
 		from, gone = view{}, true
 	}
-	plan, lost, copies := d.Plan(from.hosts, to.hosts)
+	source := w.allowForSwitches(&d, from.hosts, to.hosts, now)
+	plan, lost, copies := d.Plan(source, to.hosts)
 	var held error
 	if !gone && w.lossGuard.holds(lost, copies, from.resets, now) && lost > 0 {
 		plan = withoutLosses(plan)
@@ -114,7 +116,18 @@ func (w *serviceCopier) round(ctx context.Context, from, to view, now time.Time)
 	if held != nil {
 		next = min(next, max(w.lossGuard.until.Sub(now), time.Second))
 	}
-	return min(next, idleInterval), more && err == nil
+	return w.switches.untilNextEnd(now, min(next, idleInterval)), more && err == nil
+}
+
+// allowForSwitches returns the hosts to copy, and adjusts d to the hosts on which muster is replacing Consul's agent.
+func (w *serviceCopier) allowForSwitches(d *Direction, from, to []Host, now time.Time) []Host {
+	if d.From == OwnerConsul {
+		w.switches.update(to, from, now)
+		return w.switches.toMuster(d, from)
+	}
+
+	w.switches.update(from, to, now)
+	return w.switches.toConsul(d, from)
 }
 
 func withoutLosses(plan []Change) []Change {
