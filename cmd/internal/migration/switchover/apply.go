@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/parallel"
+	"muster/catalog/source/consul"
 	"muster/cmd/internal/config"
 )
 
@@ -65,7 +68,18 @@ func (s *Switch) move(ctx context.Context) error {
 		return err
 	}
 
-	// Everything that takes time comes before the ports close.
+	// Everything that takes time comes before the ports close. Programs go on deploying while the mark takes effect.
+	if err := s.mark(ctx, h, rec.Before.registrations); err != nil {
+		return err
+	}
+	rec.Before, err = s.readBaseline(ctx, h)
+	if err != nil {
+		return err
+	}
+	if err := s.writeRecord(rec); err != nil {
+		return err
+	}
+
 	s.say("Replacing Consul's agent.")
 	if err := s.prepareKill(ctx, rec.Unit); err != nil {
 		return err
@@ -73,10 +87,8 @@ func (s *Switch) move(ctx context.Context) error {
 	if err := s.systemctl(ctx, "stop", musterUnit); err != nil {
 		return err
 	}
-	for _, f := range h.serviceFiles {
-		if err := atomicfile.Share(s.placeOfCopy(f), f.Text, h.muster.user.Group()); err != nil {
-			return err
-		}
+	if err := s.copyServiceFiles(h); err != nil {
+		return err
 	}
 
 	// Only a Consul that has ended no longer changes its data.
@@ -95,9 +107,14 @@ func (s *Switch) move(ctx context.Context) error {
 	if err := s.verify(ctx, rec); err != nil {
 		return err
 	}
+	if took := time.Since(killed); took > consul.SwitchGrace {
+		s.say("Note: the move has taken %v, and the sync waits only for %v, so some services may have been out of DNS.",
+			took.Round(time.Second), consul.SwitchGrace)
+	}
 	return s.finish(ctx, rec)
 }
 
+// newRecord returns a record with all that is needed to go back. Its baseline lacks the DNS answers.
 func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
 	rec := &record{Version: recordVersion, Unit: h.consul.unit.id, ConsulAddr: h.consul.addr}
 	for _, f := range h.serviceFiles {
@@ -112,8 +129,21 @@ func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
 		return nil, err
 	}
 
-	rec.Before, err = s.readBaseline(ctx, h)
-	return rec, err
+	rec.Before.Node = h.node
+	rec.Before.registrations, err = readAgent(ctx, h.consul.api)
+	if err != nil {
+		return nil, fmt.Errorf("read Consul's agent: %w", err)
+	}
+	return rec, nil
+}
+
+// copyServiceFiles writes the copies at the same time, because a host may have a file for each of thousands of services.
+func (s *Switch) copyServiceFiles(h *host) error {
+	errs := parallel.Map(len(h.serviceFiles), atomicfile.AtOnce, func(i int) error {
+		f := h.serviceFiles[i]
+		return atomicfile.Share(s.placeOfCopy(f), f.Text, h.muster.user.Group())
+	})
+	return cmp.Or(errs...)
 }
 
 func (s *Switch) registrationsDir() string {
@@ -135,6 +165,9 @@ func (s *Switch) givePortsToMuster(ctx context.Context, deciding []byte) error {
 
 // finish ends a move that was verified.
 func (s *Switch) finish(ctx context.Context, rec *record) error {
+	if err := s.unmark(ctx); err != nil {
+		return err
+	}
 	if err := s.endKill(ctx, rec.Unit); err != nil {
 		return err
 	}
@@ -171,6 +204,10 @@ func (s *Switch) emptyDataCopy() error {
 // come back with outdated registrations.
 func (s *Switch) resume(ctx context.Context, rec *record) error {
 	s.say("An earlier move was interrupted after muster got the ports. Comparing muster with what Consul had.")
+	if err := s.unmark(ctx); err != nil {
+		return err
+	}
+
 	verifyErr := s.verify(ctx, rec)
 	if verifyErr == nil {
 		return s.finish(ctx, rec)

@@ -190,7 +190,7 @@ func TestThePowerMayBeCutAfterAnyStep(t *testing.T) {
 
 func TestAnInterruptedMoveDoesNotGoBackByItself(t *testing.T) {
 	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
-		const startOfMuster = 4
+		const startOfMuster = 5
 		h.cutAfter = startOfMuster
 		_, _ = h.run(applyCommand)
 		h.musterStatus["service:web"] = "critical"

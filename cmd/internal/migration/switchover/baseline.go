@@ -128,20 +128,22 @@ func (s *Switch) readBaseline(ctx context.Context, h *host) (baseline, error) {
 	return b, nil
 }
 
-// namesOf returns the DNS names that the node should be in: its own, and those of its services without a critical check.
-func (b *baseline) namesOf(r registrations) []string {
+// healthy returns the sorted IDs of the services that no critical check affects.
+func (r registrations) healthy() []string {
 	failing := map[string]bool{} // by service ID, where "" stands for the node
 	for _, c := range r.Checks {
 		if c.Status == catalog.Critical {
 			failing[c.ServiceID] = true
 		}
 	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Services)), func(id string) bool { return failing[""] || failing[id] })
+}
 
+// namesOf returns the DNS names that the node should be in: its own, and those of its healthy services.
+func (b *baseline) namesOf(r registrations) []string {
 	names := map[string]bool{b.Node + ".node." + b.DNSDomain: true}
-	for id, s := range r.Services {
-		if !failing[""] && !failing[id] {
-			names[s.Name+".service."+b.DNSDomain] = true
-		}
+	for _, id := range r.healthy() {
+		names[r.Services[id].Name+".service."+b.DNSDomain] = true
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(name string) bool { return !isHostName(name) })
 }

@@ -262,10 +262,5 @@ func writeData(dir string, files []file, group int) error {
 	}
 
 	// The ports are closed meanwhile. Syncing after the last write lets the file system commit many files at once.
-	for _, path := range slices.Concat(written, dirs, []string{filepath.Dir(dir)}) {
-		if err := atomicfile.SyncDir(path); err != nil { // this syncs a file in the same way
-			return err
-		}
-	}
-	return nil
+	return atomicfile.SyncEach(slices.Concat(written, dirs, []string{filepath.Dir(dir)}))
 }

@@ -50,7 +50,7 @@ func (s *Switch) giveBack(ctx context.Context, rec *record, muster *registration
 	if err := s.systemctl(ctx, "stop", musterUnit); err != nil {
 		return err
 	}
-	dropErr := errors.Join(s.dropAdopted(rec), s.removeCopies(rec))
+	dropErr := errors.Join(s.dropAdopted(rec), s.removeCopies(rec), atomicfile.Remove(s.path(markFile)))
 	startErr := s.systemctl(ctx, "restart", musterUnit)
 	if dropErr != nil {
 		return fmt.Errorf("muster still has what it took from Consul. Correct this, and run undo again: %w", dropErr)
@@ -112,21 +112,19 @@ func (s *Switch) dropAdopted(rec *record) error {
 			return err
 		}
 
-		// The marker goes last. Without it, a later move would adopt on top of what is left here.
-		for _, path := range append(paths, filepath.Join(dataDir, config.AdoptedFile)) {
-			if slices.Contains(rec.OwnFiles, path) {
-				continue
-			}
-			if err := atomicfile.Remove(path); err != nil {
-				return err
-			}
+		adopted := slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(rec.OwnFiles, path) })
+		if err := atomicfile.RemoveEach(adopted); err != nil {
+			return err
 		}
-		return nil
+
+		// This file goes last. Without it, a later move would adopt on top of what is left here.
+		return atomicfile.Remove(filepath.Join(dataDir, config.AdoptedFile))
 	})
 }
 
 // removeCopies deletes the copies of Consul's service files, unless one has become the only place of a definition.
 func (s *Switch) removeCopies(rec *record) error {
+	var unchanged []string
 	for _, c := range rec.Copies {
 		f, err := readRegular(os.OpenFile, c.To)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -144,9 +142,7 @@ func (s *Switch) removeCopies(rec *record) error {
 			s.say("Left for you: %s stays, because it was edited or its original is gone. Move it to %s, and reload both agents.", c.To, c.From)
 			continue
 		}
-		if err := atomicfile.Remove(c.To); err != nil {
-			return err
-		}
+		unchanged = append(unchanged, c.To)
 	}
-	return nil
+	return atomicfile.RemoveEach(unchanged)
 }

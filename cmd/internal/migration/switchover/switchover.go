@@ -28,6 +28,8 @@ const (
 const (
 	// decidingFile gives muster Consul's ports. Consul's unit does not start while it exists.
 	decidingFile = config.PackageConfigDir + "/zz-switch.json"
+	// markFile tells the sync that this host is switching.
+	markFile = config.PackageConfigDir + "/zz-switching.json"
 
 	// stateDir exists from the first change of the host until Consul has it back.
 	stateDir   = "/var/lib/muster-switch"

@@ -77,6 +77,11 @@ func (v *verifier) look(ctx context.Context) []adoption.Finding {
 	if len(findings) > 0 {
 		return findings
 	}
+
+	// DNS would not show this, because the sync's copies answer until the move has ended.
+	if node := inCatalog.Checks[catalog.SerfHealth]; node.Status == catalog.Critical {
+		return []adoption.Finding{adoption.Found("", "muster's servers keep this host out of DNS%s", excerpt(node.output))}
+	}
 	return slices.DeleteFunc(v.lookUp(ctx, agent), v.accepts)
 }
 
