@@ -43,6 +43,10 @@ func (Linux) Run(ctx context.Context, program string, args ...string) (string, e
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stderr = &stderr
 
+	// A terminal signals the whole process group. If that ended the program before ctx, an interruption would look like a
+	// failure of the job, although the job goes on.
+	cmd.SysProcAttr = ownProcessGroup()
+
 	out, err := cmd.Output()
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
