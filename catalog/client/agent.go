@@ -20,6 +20,12 @@ func (c *Client) Self(ctx context.Context) (*api.AgentSelf, error) {
 	return get[*api.AgentSelf](ctx, c, "/v1/agent/self", "", nil)
 }
 
+// SelfAs decodes the agent's description into a value of the caller's, for the fields that [api.AgentSelf] lacks. Consul
+// includes all services of its config files, so it can have many megabytes.
+func (c *Client) SelfAs(ctx context.Context, self any) error {
+	return c.decode(ctx, apiCall{method: http.MethodGet, path: "/v1/agent/self"}, self)
+}
+
 // Host describes the machine that the agent runs on.
 func (c *Client) Host(ctx context.Context) (*api.AgentHost, error) {
 	return get[*api.AgentHost](ctx, c, "/v1/agent/host", "", nil)

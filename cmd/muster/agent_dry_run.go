@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -108,11 +107,11 @@ func (s *commandSet) agentsOfThisHost(c *cli.Context, cfg *config.Config) (agent
 		return agents, err
 	}
 	agents.ConsulWithoutToken, err = client.New(client.Config{Addr: agents.Consul.Addr(), TLS: tlsConfig})
-	if err != nil || ownHTTPAddr(cfg) == "" {
+	if err != nil || adoption.HTTPAddr(cfg) == "" {
 		return agents, err
 	}
 
-	muster, err := client.New(client.Config{Addr: ownHTTPAddr(cfg)})
+	muster, err := client.New(client.Config{Addr: adoption.HTTPAddr(cfg)})
 	if err != nil {
 		return agents, err
 	}
@@ -124,19 +123,6 @@ func (s *commandSet) agentsOfThisHost(c *cli.Context, cfg *config.Config) (agent
 		muster.Close()
 	}
 	return agents, nil
-}
-
-// ownHTTPAddr returns an address at which an agent with this configuration serves plain HTTP, or "".
-func ownHTTPAddr(cfg *config.Config) string {
-	listen := cfg.HTTPListen()
-	if len(listen) == 0 {
-		return ""
-	}
-
-	if at, err := netip.ParseAddrPort(listen[0]); err == nil {
-		return localAddr(at).String()
-	}
-	return listen[0]
 }
 
 // consulOfThisHost returns a client for the agent that Consul's variables name. By default that is the one whose HTTP
@@ -154,5 +140,5 @@ func (s *commandSet) consulOfThisHost(c *cli.Context, cfg *config.Config) (*clie
 		}
 		token = inFile
 	}
-	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), ownHTTPAddr(cfg)), Token: token, TLS: tlsConfig})
+	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), adoption.HTTPAddr(cfg)), Token: token, TLS: tlsConfig})
 }

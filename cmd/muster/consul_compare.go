@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -206,6 +205,9 @@ func (s *commandSet) compareACLs(c *cli.Context, theirs, ours *compareSide) ([]c
 	if allowsAll {
 		return nil, nil
 	}
+	if consul.IsDenied(err) { // the agent blocks the question, so the differences may matter
+		return differences, nil
+	}
 	return differences, err
 }
 
@@ -287,10 +289,6 @@ func (s *compareSide) dropPart(part string) {
 
 // findDNS asks the agent for its DNS address, its domain and its datacenter.
 func (s *compareSide) findDNS(ctx context.Context) error {
-	answer, err := s.api.In("").Raw(ctx, "/v1/agent/self", nil, 1<<20)
-	if err != nil {
-		return err
-	}
 	var self struct {
 		Config      struct{ Datacenter string }
 		DebugConfig struct {
@@ -298,8 +296,8 @@ func (s *compareSide) findDNS(ctx context.Context) error {
 			DNSDomain string
 		}
 	}
-	if err := json.Unmarshal(answer.Body, &self); err != nil {
-		return fmt.Errorf("the agent does not say where its DNS is: %w", err)
+	if err := s.api.In("").SelfAs(ctx, &self); err != nil {
+		return err
 	}
 	s.agentsDatacenter = self.Config.Datacenter
 	s.domain = strings.TrimPrefix(s.datacenter+"."+strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")+".", ".")

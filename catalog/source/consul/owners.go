@@ -57,8 +57,7 @@ func ReadOwners(ctx context.Context, muster *client.Client) (*Owners, error) {
 
 // IsDenied reports whether ACLs have refused a request, or have hidden a part of its result.
 func IsDenied(err error) bool {
-	refusal, is := errors.AsType[*client.Error](err)
-	return is && refusal.Status == http.StatusForbidden || errors.Is(err, client.ErrFiltered)
+	return client.HasStatus(err, http.StatusForbidden) || errors.Is(err, client.ErrFiltered)
 }
 
 func newOwners(records []api.Pair, hosts []Host) *Owners {

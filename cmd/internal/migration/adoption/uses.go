@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/config"
 )
@@ -121,7 +122,7 @@ func MissingDatacenters(ctx context.Context, consul, muster *client.Client, own 
 // compareCatalogs reports a muster that has had neither the sync nor an import. One known service is enough, because
 // services come and go, and the two tokens may show different ones.
 func (r *Rehearsal) compareCatalogs(ctx context.Context, agents Agents, node string) error {
-	elsewhere, err := servicesOfOtherHosts(ctx, agents, node)
+	elsewhere, err := r.servicesOfOtherHosts(ctx, agents, node)
 	if err != nil || len(elsewhere) == 0 {
 		return err
 	}
@@ -148,19 +149,13 @@ func (r *Rehearsal) compareCatalogs(ctx context.Context, agents Agents, node str
 }
 
 // servicesOfOtherHosts returns the folded names of services that muster can only know from Consul's other hosts.
-func servicesOfOtherHosts(ctx context.Context, agents Agents, node string) (names []string, err error) {
+func (r *Rehearsal) servicesOfOtherHosts(ctx context.Context, agents Agents, node string) (names []string, err error) {
 	all, err := agents.Consul.Services(ctx, client.Query{})
 	if err != nil {
 		return nil, fmt.Errorf("list Consul's services: %w", err)
 	}
-	hereInConsul, err := serviceNamesAt(ctx, agents.Consul)
-	if err != nil {
-		return nil, err
-	}
-	hereInMuster, err := serviceNamesAt(ctx, agents.Muster)
-	if err != nil {
-		return nil, err
-	}
+	hereInConsul := foldedNames(r.ConsulServices)
+	hereInMuster := foldedNames(r.MusterServices)
 
 	var alsoHere []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -192,15 +187,10 @@ func servicesOfOtherHosts(ctx context.Context, agents Agents, node string) (name
 	return names, nil
 }
 
-func serviceNamesAt(ctx context.Context, agent *client.Client) (map[string]bool, error) {
-	services, err := agent.AgentServices(ctx, client.Query{})
-	if err != nil {
-		return nil, fmt.Errorf("list the services of the agent at %s: %w", agent.Addr(), err)
-	}
-
+func foldedNames(services map[string]api.AgentService) map[string]bool {
 	names := map[string]bool{}
 	for _, s := range services {
 		names[catalog.Fold(s.Service)] = true
 	}
-	return names, nil
+	return names
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/catalog/acl"
 	"muster/catalog/client"
 	"muster/cmd/internal/config"
 )
@@ -33,18 +34,17 @@ func AllowedWithoutToken(ctx context.Context, agent *client.Client) (allowed []s
 	kinds := usualRequests()
 	answers, err := agent.Authorize(ctx, kinds)
 
-	switch statusOf(err) {
-	case http.StatusUnauthorized: // ACLs are off
+	// The status 403 alone says nothing, because http_config.block_endpoints and allow_write_http_from cause it too.
+	switch {
+	case client.HasStatus(err, http.StatusUnauthorized): // ACLs are off
 		answers = kinds
 		for i := range answers {
 			answers[i].Allow = true
 		}
-	case http.StatusForbidden: // its default token is unknown
+	case client.HasStatus(err, http.StatusForbidden) && agent.TokenUnknown(): // its default token
 		return nil, false, nil
-	default:
-		if err != nil {
-			return nil, false, fmt.Errorf("ask %s what it allows without a token: %w", agent.Addr(), err)
-		}
+	case err != nil:
+		return nil, false, fmt.Errorf("ask %s what it allows without a token: %w", agent.Addr(), err)
 	}
 
 	for _, a := range answers {
@@ -55,14 +55,6 @@ func AllowedWithoutToken(ctx context.Context, agent *client.Client) (allowed []s
 	return allowed, len(allowed) == len(kinds), nil
 }
 
-// statusOf returns the HTTP status of a refusal, and 0 for any other result.
-func statusOf(err error) int {
-	if refusal, is := errors.AsType[*client.Error](err); is {
-		return refusal.Status
-	}
-	return 0
-}
-
 // compareWithoutToken finds the requests without a token that Consul allows, and muster would refuse.
 func (r *Rehearsal) compareWithoutToken(ctx context.Context, cfg *config.Config, consul *consulSettings, agents Agents) error {
 	const openRemedy = `set "acl": {"default_policy": "allow"} on all hosts, including the servers, and restart muster`
@@ -70,17 +62,23 @@ func (r *Rehearsal) compareWithoutToken(ctx context.Context, cfg *config.Config,
 	musterDenies := cfg.ACL.Enabled && cfg.ACL.DefaultPolicy == "deny" && !cfg.ACL.ReportOnly
 
 	// The running agent may have other settings than the files, and does not have Consul's saved default token yet.
-	if isOpen && musterDenies && !r.DefaultToken {
+	if isOpen && musterDenies && !r.hasDefaultToken {
 		r.lose(AboutRequestsWithoutToken, "Consul allows requests without a token, but muster would refuse them: %s", openRemedy)
 		return nil
 	}
-	if agents.MusterWithoutToken == nil || r.adoptsDefaultToken {
+	if r.adoptsDefaultToken {
 		return nil
 	}
 
 	lost, err := lostWithoutToken(ctx, agents)
-	if err != nil || len(lost) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(lost) == 0 {
+		if musterDenies && !r.hasDefaultToken {
+			return r.findNarrowRights(ctx, consul, agents)
+		}
+		return nil
 	}
 
 	// Whatever its default policy is, muster refuses everything while it does not know its default token.
@@ -99,8 +97,12 @@ func (r *Rehearsal) compareWithoutToken(ctx context.Context, cfg *config.Config,
 }
 
 func lostWithoutToken(ctx context.Context, agents Agents) ([]string, error) {
+	if agents.MusterWithoutToken == nil {
+		return nil, nil
+	}
+
 	inConsul, _, err := AllowedWithoutToken(ctx, agents.ConsulWithoutToken)
-	if statusOf(err) == http.StatusNotFound { // Consul before 1.7 cannot be asked, so its default policy has to do
+	if client.IsNotFound(err) { // Consul before 1.7 cannot be asked, so its default policy has to do
 		return nil, nil
 	}
 	if err != nil {
@@ -112,4 +114,47 @@ func lostWithoutToken(ctx context.Context, agents Agents) ([]string, error) {
 		return nil, err
 	}
 	return slices.DeleteFunc(inConsul, func(kind string) bool { return slices.Contains(inMuster, kind) }), nil
+}
+
+// findNarrowRights is for a muster agent that would treat requests without a token as anonymous. [usualRequests] shows
+// only what holds in general, but Consul may allow such requests for a few names.
+func (r *Rehearsal) findNarrowRights(ctx context.Context, consul *consulSettings, agents Agents) error {
+	const lacks = "but muster would refuse them: set acl.tokens.default in a file in " + config.PackageConfigDir
+
+	// Consul also refuses to show the anonymous token, in words that differ between its releases.
+	token, err := agents.ConsulWithoutToken.OwnToken(ctx, client.Query{Stale: true})
+	if err != nil && !consul.isDenial(err) {
+		return fmt.Errorf("ask Consul for its default token: %w", err)
+	}
+	if err == nil && token.AccessorID != acl.AnonymousID {
+		r.warn(AboutRequestsWithoutToken, "Consul uses a default token for requests without one, %s", lacks)
+		return nil
+	}
+	if agents.MusterWithoutToken == nil {
+		return nil
+	}
+
+	inConsul, err := agents.ConsulWithoutToken.Services(ctx, client.Query{Stale: true})
+	if err != nil && !client.HasStatus(err, http.StatusForbidden) { // programs get no list then, whatever the reason is
+		return fmt.Errorf("list Consul's services without a token: %w", err)
+	}
+	inMuster, err := agents.MusterWithoutToken.Services(ctx, client.Query{Stale: true})
+	if err != nil && !client.HasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("list muster's services without a token: %w", err)
+	}
+
+	if len(inConsul) > 0 && len(inMuster) == 0 {
+		r.warn(AboutRequestsWithoutToken, "Consul shows services to requests without a token, %s, "+
+			"or give muster's anonymous token the same policies", lacks)
+	}
+	return nil
+}
+
+// isDenial reports whether Consul's ACLs have refused a request, rather than http_config.block_endpoints.
+func (c *consulSettings) isDenial(err error) bool {
+	refusal, is := errors.AsType[*client.Error](err)
+	if !is || refusal.Status != http.StatusForbidden {
+		return false
+	}
+	return !slices.ContainsFunc(c.HTTPBlockEndpoints, func(prefix string) bool { return strings.HasPrefix(refusal.Path, prefix) })
 }

@@ -69,7 +69,10 @@ func readAgent(ctx context.Context, agent *client.Client) (registrations, error)
 	if err != nil {
 		return registrations{}, err
 	}
+	return registrationsOf(services, checks), nil
+}
 
+func registrationsOf(services map[string]api.AgentService, checks map[string]api.HealthCheck) registrations {
 	r := registrations{Services: map[string]service{}, Checks: map[string]check{}}
 	for id, s := range services {
 		r.Services[id] = newService(s.Service, s.Address, s.Port, s.Tags, s.EnableTagOverride)
@@ -77,7 +80,7 @@ func readAgent(ctx context.Context, agent *client.Client) (registrations, error)
 	for id, c := range checks {
 		r.Checks[id] = checkOf(c)
 	}
-	return r, nil
+	return r
 }
 
 // readCatalog returns what the servers of an agent's cluster know of a node.
@@ -114,7 +117,7 @@ func (s *Switch) readBaseline(ctx context.Context, h *host) (baseline, error) {
 	if at < 0 {
 		return b, nil
 	}
-	b.DNSServer = reachable(strings.TrimPrefix(h.settings.DNSAddrs[at], "udp://"))
+	b.DNSServer = adoption.Reachable(strings.TrimPrefix(h.settings.DNSAddrs[at], "udp://"))
 
 	for _, name := range b.namesOf(registered) {
 		found, err := s.System.Resolves(ctx, b.DNSServer, name)

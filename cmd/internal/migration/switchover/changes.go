@@ -28,7 +28,7 @@ func (s *Switch) readMuster(ctx context.Context, rec *record) *registrations {
 // listChanges names what has changed while muster ran, because Consul has come back as it was at the move.
 func (s *Switch) listChanges(ctx context.Context, api *client.Client, muster registrations) {
 	// A token without any rights gets empty lists instead of an error.
-	_, err := api.Raw(ctx, "/v1/agent/self", nil, 1<<20)
+	err := api.SelfAs(ctx, &struct{}{})
 	var consul registrations
 	if err == nil {
 		consul, err = readAgent(ctx, api)

@@ -2,10 +2,9 @@ package switchover
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/netip"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,10 +39,9 @@ type agent struct {
 // consulSettings is the part of DebugConfig in Consul's /v1/agent/self that a move needs.
 type consulSettings struct {
 	adoption.ConsulPorts
-	DataDir     string
-	DNSAddrs    []string // such as "udp://127.0.0.1:8600"
-	DNSDomain   string
-	ACLsEnabled bool
+	DataDir   string
+	DNSAddrs  []string // such as "udp://127.0.0.1:8600"
+	DNSDomain string
 }
 
 func (h *host) close() {
@@ -80,11 +78,6 @@ func (s *Switch) inspectConsul(ctx context.Context, h *host) error {
 	}
 	h.consul = consul
 
-	answer, err := consul.api.Raw(ctx, "/v1/agent/self", nil, 1<<20)
-	if err != nil {
-		return fmt.Errorf("cannot read Consul's agent: %w. Name a token that may read its agent, node and services "+
-			"with -consul-token-file", err)
-	}
 	var self struct {
 		Config struct {
 			NodeName, MusterVersion string
@@ -92,7 +85,12 @@ func (s *Switch) inspectConsul(ctx context.Context, h *host) error {
 		}
 		DebugConfig consulSettings
 	}
-	if err := json.Unmarshal(answer.Body, &self); err != nil {
+	err = consul.api.SelfAs(ctx, &self)
+	if client.HasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("cannot read Consul's agent: %w. Name a token that may read its agent, node and services "+
+			"with -consul-token-file", err)
+	}
+	if err != nil {
 		return fmt.Errorf("the settings of Consul's agent cannot be read: %w. %s", err, byHand)
 	}
 
@@ -131,9 +129,9 @@ func (s *Switch) inspectMuster(ctx context.Context, h *host) error {
 		}
 	}
 
-	addr, err := httpAddrOf(&h.musterConfig)
-	if err != nil {
-		return err
+	addr := adoption.HTTPAddr(&h.musterConfig)
+	if addr == "" {
+		return errors.New("muster's agent serves no plain HTTP, which the command needs. " + byHand)
 	}
 	h.muster, err = s.findAgent(ctx, musterUnit, addr, s.MusterToken)
 	if err != nil {
@@ -224,24 +222,6 @@ func (s *Switch) requireHostsFiles(process string) error {
 		return errors.New("the process that listens there has its own root directory")
 	}
 	return nil
-}
-
-// httpAddrOf returns an address at which an agent with this configuration serves HTTP.
-func httpAddrOf(cfg *config.Config) (string, error) {
-	addrs := cfg.HTTPListen()
-	if len(addrs) == 0 {
-		return "", errors.New("muster's agent serves no plain HTTP, which the command needs. " + byHand)
-	}
-	return reachable(addrs[0]), nil
-}
-
-// reachable replaces a wildcard address by loopback.
-func reachable(addr string) string {
-	at, err := netip.ParseAddrPort(addr)
-	if err != nil || !at.Addr().IsUnspecified() {
-		return addr
-	}
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port()).String()
 }
 
 // decidingText returns the content of the deciding file. It gives muster Consul's ports, and a copy of Consul's data.
