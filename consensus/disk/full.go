@@ -1,19 +1,14 @@
 package disk
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/hashicorp/raft-wal/types"
 )
 
 // This file lets a server open its data on a full disk, although the libraries want to create files first. On XFS, not
 // even an empty file can be created then.
-
-// isFull reports whether an error says that the file system has no space left for this user.
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // absentTail stands in for a new segment that did not fit on the disk. The log can be read, and the first append fails as
 // it would on any full disk. The segment is created when the log is next opened.

@@ -13,6 +13,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 
+	"muster/catalog/pkg/atomicfile"
 	"muster/contrib/testkit/testhost"
 )
 
@@ -118,7 +119,7 @@ func TestFullDiskAndCrashLoseNoVote(t *testing.T) {
 
 		for _, beforeStep := range []func(){interrupt, v.fillDisk, nil} {
 			err := v.run(beforeStep, v.fillDisk, 2)
-			if err != nil && err != errCrashed && !(needsSpace && isFull(err)) {
+			if err != nil && err != errCrashed && !(needsSpace && atomicfile.IsFull(err)) {
 				return err
 			}
 		}

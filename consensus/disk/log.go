@@ -27,6 +27,7 @@ type Log struct {
 	meta      *metaStore
 	highWater *highWater
 	files     *privateFiles
+	segments  *segmentFiles
 	Sizes
 	cache     entryCache
 	snapshots *Snapshots // may be nil
@@ -87,17 +88,16 @@ func (c checkedLog) open() (*Log, error) {
 		}
 	}
 	private := &privateFiles{VFS: c.inspector.files}
+	segments := &segmentFiles{Filer: segment.NewFiler(c.dir, private), dir: c.dir, files: private, found: c.runs, highWater: c.highWater}
 	log, err := wal.Open(c.dir,
 		wal.WithMetaStore(c.meta),
-		wal.WithSegmentFiler(&segmentFiles{
-			Filer: segment.NewFiler(c.dir, private), dir: c.dir, files: private, found: c.runs, highWater: c.highWater,
-		}),
+		wal.WithSegmentFiler(segments),
 		wal.WithSegmentSize(segmentBytes),
 		wal.WithLogger(c.log))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft log %s: %w", c.dir, err), c.close())
 	}
-	l := &Log{WAL: log, meta: c.meta, highWater: c.highWater, files: private}
+	l := &Log{WAL: log, meta: c.meta, highWater: c.highWater, files: private, segments: segments}
 	for _, p := range c.pieces {
 		for i, e := range p.entries {
 			l.add(p.first+uint64(i), int(e.size))

@@ -29,7 +29,7 @@ func (m *metaStore) rewriteFromDB(own metadata) error {
 	}
 
 	err := m.steps(m.buildDB)
-	if isFull(err) {
+	if atomicfile.IsFull(err) {
 		m.log.Warn("the disk is full, so "+metadb.FileName+" has no copy for now", "error", err)
 		return m.open()
 	}

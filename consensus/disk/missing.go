@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/metadb"
-	"github.com/hashicorp/raft-wal/segment"
 )
 
 // MissingFile returns the path of a file that the next start would need, but that somebody has deleted or replaced. It
@@ -35,11 +34,10 @@ func (l *Log) dataFiles() (paths []string) {
 	segments := l.meta.data.State.Segments
 	l.meta.mu.Unlock()
 
-	if l.files.failure.Load() != nil && len(segments) > 0 { // the last one was never created
-		segments = segments[:len(segments)-1]
-	}
 	for _, info := range segments {
-		paths = append(paths, filepath.Join(l.meta.dir, segment.FileName(info)))
+		if _, isAbsent := l.segments.neverCreated.Load(info.ID); !isAbsent {
+			paths = append(paths, l.segments.path(info))
+		}
 	}
 
 	if l.snapshots == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
 )
 
@@ -24,12 +25,18 @@ type segmentFiles struct {
 	files     types.VFS
 	found     map[uint64]run // result of the startup scan, by segment ID
 	highWater *highWater
+
+	neverCreated sync.Map // has the IDs of the segments that are listed, although their creation has failed
 }
 
 // Create implements types.SegmentFiler.
 func (f *segmentFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.Filer.Create(info)
-	if isFull(err) {
+	if err != nil {
+		f.neverCreated.Store(info.ID, true)
+	}
+
+	if atomicfile.IsFull(err) {
 		return absentTail{err}, nil
 	}
 	if err != nil {

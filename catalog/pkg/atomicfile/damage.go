@@ -85,6 +85,9 @@ func pruneDamaged(dir, newest string) error {
 	return nil
 }
 
+// IsFull reports whether an error says that the file system has no space left for this user.
+func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
 // Explain adds the usual remedy to a file error, if there is one.
 func Explain(err error) error {
 	switch {

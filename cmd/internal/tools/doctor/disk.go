@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/disk"
@@ -149,7 +148,7 @@ func (f diskFacts) evaluate() []Finding {
 		return skipClosed(f.dir)
 	case f.err != nil:
 		return fail("check the disk", "%s: %v", f.dir, f.err)
-	case errors.Is(f.syncErr, syscall.ENOSPC), errors.Is(f.syncErr, syscall.EDQUOT):
+	case atomicfile.IsFull(f.syncErr):
 		return fail("free some space", "%s is full: %v", f.dir, f.syncErr)
 	case f.syncErr != nil:
 		return fail("check the disk", "%s cannot be written to: %v", f.dir, f.syncErr)
