@@ -14,8 +14,12 @@ import (
 
 const (
 	// consulLimit is how long muster vouches for the host's services while Consul's checks, which begin as critical, have
-	// not passed.
+	// not passed. It is also how long Consul's agent may be without a leader.
 	consulLimit = 30 * time.Second
+	// Consul loads its services one by one before it opens its ports, and then registers them one by one. So each adds to
+	// that limit, but systemd ends a return after ten minutes.
+	timePerService = 100 * time.Millisecond
+	maxConsulLimit = 6 * time.Minute
 	// syncTime lets the sync copy what Consul's servers have just learned.
 	syncTime = time.Second
 )
@@ -34,17 +38,22 @@ func (s *Switch) awaitConsul(ctx context.Context, consul *client.Client, rec *re
 	}
 	slices.Sort(awaited)
 
-	deadline := time.Now().Add(consulLimit)
+	limit := min(consulLimit+time.Duration(len(rec.Before.Services))*timePerService, maxConsulLimit)
+	began := time.Now()
+	leaderlessSince := began
 	for {
-		isLast := time.Now().After(deadline)
+		isLast := time.Since(began) > limit
 
 		leader, err := consul.Leader(ctx)
+		if _, isStarting := errors.AsType[*client.UnreachableError](err); isStarting || leader != "" {
+			leaderlessSince = time.Now()
+		}
 		if err == nil && leader == "" {
 			err = errors.New("its servers are not reachable")
 		}
-		if err != nil && isLast {
+		if err != nil && (isLast || time.Since(leaderlessSince) > consulLimit) {
 			return fmt.Errorf("%w after %v (%w). See journalctl -u %s, check that Consul's servers run, and run undo again",
-				errNoConsul, consulLimit, err, rec.Unit)
+				errNoConsul, time.Since(began).Round(time.Second), err, rec.Unit)
 		}
 
 		if err == nil {
@@ -54,7 +63,7 @@ func (s *Switch) awaitConsul(ctx context.Context, consul *client.Client, rec *re
 			return wait.Sleep(ctx, syncTime)
 		}
 		if isLast {
-			s.say("Note: after %v, %v. Instances of this host may be out of DNS for a while.", consulLimit, err)
+			s.say("Note: after %v, %v. Instances of this host may be out of DNS for a while.", limit.Round(time.Second), err)
 			return nil
 		}
 
