@@ -33,10 +33,10 @@ type switches map[string]*hostSwitch
 type hostSwitch struct {
 	node     *catalog.Node // in muster, as last seen with the mark
 	isMarked bool
-	until    time.Time
-	isOver   bool
+	until    time.Time // zero until the host is seen in the answers
+	isOver   bool      // also while until is zero
 
-	everOwn map[endpoint]bool // what muster's agent has had at any time during the attempt
+	best map[endpoint]standing // of the instances that muster's agent has had during the attempt
 
 	// The host's present rows. Each may be nil.
 	own, copied *Host // in muster
@@ -58,7 +58,7 @@ func (s *switches) update(muster, consul []Host, now time.Time) {
 	for name, h := range inMuster {
 		known := (*s)[name]
 		if isMarked(*h) && (known == nil || known.node.Meta[MetaSwitching] != h.Node.Meta[MetaSwitching]) {
-			(*s)[name] = &hostSwitch{node: h.Node, everOwn: map[endpoint]bool{}}
+			(*s)[name] = &hostSwitch{node: h.Node, best: map[endpoint]standing{}}
 		}
 	}
 
@@ -93,11 +93,8 @@ func (sw *hostSwitch) advance(now time.Time) {
 	consulRuns := sw.inConsul.passes(catalog.SerfHealth)
 
 	// A new leader may find a mark from long ago, which must not bring back copies that have left the answers.
-	if sw.until.IsZero() {
-		sw.until = now
-		if consulRuns || sw.copied.passes(catalog.CopiedSerfHealth) {
-			sw.until = now.Add(markLifetime)
-		}
+	if sw.until.IsZero() && (consulRuns || sw.copied.passes(catalog.CopiedSerfHealth)) {
+		sw.until = now.Add(markLifetime)
 	}
 
 	if end := now.Add(SwitchGrace); !consulRuns && end.Before(sw.until) {
@@ -139,7 +136,8 @@ func (s switches) toMuster(d *Direction, consul []Host) []Host {
 	return consul
 }
 
-// notSuperseded returns Consul's instances, without those that muster's agent has found failing or has deregistered.
+// notSuperseded returns Consul's instances, without those that muster's agent has found failing or has deregistered. A TTL
+// that was expired from the start is no failure, because its program has been reporting to Consul.
 func (sw *hostSwitch) notSuperseded() []*catalog.Instance {
 	if sw.own == nil {
 		return sw.inConsul.Instances
@@ -151,13 +149,13 @@ func (sw *hostSwitch) notSuperseded() []*catalog.Instance {
 	})
 	d := ToMuster("")
 	standings := d.ownEndpoints([]Host{probed})
-	for e := range standings {
-		sw.everOwn[e] = true
+	for e, is := range standings {
+		sw.best[e] = max(sw.best[e], is)
 	}
 
 	return slices.DeleteFunc(slices.Clone(sw.inConsul.Instances), func(i *catalog.Instance) bool {
 		e := sw.inConsul.endpoint(i)
-		return sw.everOwn[e] && (standings[e] == failing || standings[e] == unregistered)
+		return standings[e] == failing || standings[e] < sw.best[e]
 	})
 }
 

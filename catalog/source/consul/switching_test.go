@@ -149,6 +149,13 @@ func TestAHostThatSwitches(t *testing.T) {
 		"a TTL has expired only because its program reported to Consul": {
 			{"expired api, mark, fail consul", "~api ~db", "~api ~db"},
 		},
+		"a TTL that expires under muster counts": {
+			{"mark, fail consul, passing api, expired api", "~db", "~db"},
+		},
+		"the mark arrives while Consul's agent is away": {
+			{"fail consul, mark", "", ""},
+			{"start consul, fail consul", "~api ~db", "~api ~db"},
+		},
 		"muster had an instance before, and restarts slowly": {
 			{"passing api, mark, fail consul, fail muster", "~api ~db", "~api ~db"},
 			{"start muster", "api ~db", "~api ~db"},
