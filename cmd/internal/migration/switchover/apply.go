@@ -54,6 +54,11 @@ func (s *Switch) Apply(ctx context.Context) error {
 
 // move is the job of Apply. After an error, [Switch.Settle] puts Consul back.
 func (s *Switch) move(ctx context.Context) error {
+	// This can take a while, and programs go on deploying meanwhile. So the host is read afterwards.
+	if err := s.mark(ctx); err != nil {
+		return err
+	}
+
 	h, err := s.inspect(ctx)
 	if err != nil {
 		return err
@@ -68,18 +73,7 @@ func (s *Switch) move(ctx context.Context) error {
 		return err
 	}
 
-	// Everything that takes time comes before the ports close. Programs go on deploying while the mark takes effect.
-	if err := s.mark(ctx, h, rec.Before.registrations); err != nil {
-		return err
-	}
-	rec.Before, err = s.readBaseline(ctx, h)
-	if err != nil {
-		return err
-	}
-	if err := s.writeRecord(rec); err != nil {
-		return err
-	}
-
+	// Everything that takes time comes before the ports close.
 	s.say("Replacing Consul's agent.")
 	if err := s.prepareKill(ctx, rec.Unit); err != nil {
 		return err
@@ -114,7 +108,6 @@ func (s *Switch) move(ctx context.Context) error {
 	return s.finish(ctx, rec)
 }
 
-// newRecord returns a record with all that is needed to go back. Its baseline lacks the DNS answers.
 func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
 	rec := &record{Version: recordVersion, Unit: h.consul.unit.id, ConsulAddr: h.consul.addr}
 	for _, f := range h.serviceFiles {
@@ -129,12 +122,8 @@ func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
 		return nil, err
 	}
 
-	rec.Before.Node = h.node
-	rec.Before.registrations, err = readAgent(ctx, h.consul.api)
-	if err != nil {
-		return nil, fmt.Errorf("read Consul's agent: %w", err)
-	}
-	return rec, nil
+	rec.Before, err = s.readBaseline(ctx, h)
+	return rec, err
 }
 
 // copyServiceFiles writes the copies at the same time, because a host may have a file for each of thousands of services.

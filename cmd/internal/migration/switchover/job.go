@@ -126,8 +126,13 @@ func (s *Switch) Settle(ctx context.Context) error {
 		}
 
 		rec, err := s.readRecord()
-		if err != nil || rec == nil || rec.Verified || j.Undo {
+		switch {
+		case err != nil:
 			return err
+		case rec == nil: // a move has changed nothing else yet
+			return s.unmark(ctx)
+		case rec.Verified || j.Undo:
+			return nil
 		}
 
 		s.say("Putting Consul back.")

@@ -29,7 +29,13 @@ const (
 )
 
 // mark tells the sync that this host is switching, and waits until the host can do without its agents.
-func (s *Switch) mark(ctx context.Context, h *host, before registrations) error {
+func (s *Switch) mark(ctx context.Context) error {
+	h, err := s.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	defer h.close()
+
 	attempt := time.Now().UTC().Format(time.RFC3339Nano)
 	text, err := json.Marshal(map[string]any{"node_meta": map[string]string{consul.MetaSwitching: attempt}})
 	if err != nil {
@@ -42,23 +48,31 @@ func (s *Switch) mark(ctx context.Context, h *host, before registrations) error 
 		return fmt.Errorf("muster cannot reload its configuration, and journalctl -u muster says why: %w", err)
 	}
 
-	if err := awaitMark(ctx, h, attempt); err != nil {
+	if err := awaitMark(ctx, h.muster.api, attempt); err != nil {
 		return fmt.Errorf("muster's servers do not know that this host is switching, so its services could leave DNS: %w", err)
 	}
-
-	synced, err := isSynced(ctx, h)
-	if err != nil || !synced {
-		return err
+	if !mayBeSynced(ctx, h) {
+		return nil
 	}
-	return s.awaitCopiesInConsul(ctx, h, before)
+
+	registered, err := readAgent(ctx, h.consul.api)
+	if err != nil {
+		return fmt.Errorf("read Consul's agent: %w", err)
+	}
+	return s.awaitCopiesInConsul(ctx, h, registered.healthy())
 }
 
-func awaitMark(ctx context.Context, h *host, attempt string) error {
+func awaitMark(ctx context.Context, muster *client.Client, attempt string) error {
+	self, err := muster.Self(ctx)
+	if err != nil {
+		return err
+	}
+
 	deadline := time.Now().Add(markLimit)
 	for {
 		isLast := time.Now().After(deadline)
 
-		found, err := h.muster.api.NodeServices(ctx, h.musterConfig.NodeName, client.Query{})
+		found, err := muster.NodeServices(ctx, self.Config.NodeName, client.Query{})
 		if err == nil && found != nil && found.Node != nil && found.Node.Meta[consul.MetaSwitching] == attempt {
 			return nil
 		}
@@ -72,34 +86,30 @@ func awaitMark(ctx context.Context, h *host, attempt string) error {
 	}
 }
 
-// isSynced reports whether muster answers with the sync's copies of this host. Those of an import are critical.
-func isSynced(ctx context.Context, h *host) (bool, error) {
+// mayBeSynced reports whether muster answers with the sync's copies of this host, or cannot say. Those of an import are
+// critical.
+func mayBeSynced(ctx context.Context, h *host) bool {
 	checks, err := h.muster.api.NodeChecks(ctx, h.node+"-consul", client.Query{})
-	if err != nil {
-		return false, fmt.Errorf("look for the sync's copy of this host in muster: %w", err)
-	}
 
-	return slices.ContainsFunc(checks, func(c api.HealthCheck) bool {
+	return err != nil || slices.ContainsFunc(checks, func(c api.HealthCheck) bool {
 		return c.CheckID == catalog.CopiedSerfHealth && catalog.Status(c.Status) == catalog.Passing
-	}), nil
+	})
 }
 
-// awaitCopiesInConsul waits until Consul can answer with the sync's copies in place of its agent's instances. A sync that
-// has ended, or that runs on servers of an earlier release, writes none. That is no reason to keep a host from moving.
-func (s *Switch) awaitCopiesInConsul(ctx context.Context, h *host, before registrations) error {
-	awaited := before.healthy()
-	s.say("Waiting until the sync has copied this host's services within Consul.")
+// awaitCopiesInConsul waits until Consul can answer with the sync's copies in place of its agent's instances. They never
+// arrive if the sync has ended, runs on servers of an earlier release, or finds Consul without a leader. None of that is a
+// reason to keep a host from moving.
+func (s *Switch) awaitCopiesInConsul(ctx context.Context, h *host, awaited []string) error {
+	node := h.node + "-muster"
+	s.say("Waiting until the sync has copied this host's services to the node %s in Consul.", node)
 
-	for deadline := time.Now().Add(copiesPatience); ; {
+	deadline := time.Now().Add(copiesPatience)
+	for {
 		isLast := time.Now().After(deadline)
-
-		found, err := h.consul.api.NodeServices(ctx, h.node+"-muster", client.Query{})
-		if err != nil {
-			return fmt.Errorf("look for the sync's copies in Consul: %w", err)
-		}
-
 		lacking := len(awaited)
-		if found != nil {
+
+		found, err := h.consul.api.NodeServices(ctx, node, client.Query{})
+		if err == nil && found != nil {
 			awaited = slices.DeleteFunc(awaited, func(id string) bool {
 				_, isCopied := found.Services[id]
 				return isCopied
@@ -111,9 +121,12 @@ func (s *Switch) awaitCopiesInConsul(ctx context.Context, h *host, before regist
 			return nil
 		case len(awaited) < lacking:
 			deadline = time.Now().Add(copiesPatience)
+		case isLast && err != nil:
+			s.say("Note: the copies cannot be read, so Consul's answers may lack this host's services for a while: %v.", err)
+			return nil
 		case isLast:
-			s.say("Note: Consul shows no copy of %q after %v, so this host's services may leave DNS for a while. "+
-				"muster doctor on the leader says whether the sync works.", awaited[0], copiesPatience)
+			s.say("Note: Consul shows no copy of %q after %v. Either its token may not read that node, or the sync is not working, "+
+				"and this host's services may leave DNS for a while.", awaited[0], copiesPatience)
 			return nil
 		}
 

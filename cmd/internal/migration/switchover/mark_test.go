@@ -56,10 +56,11 @@ func TestConsulIsNotKilledUnlessTheServersHaveTheMark(t *testing.T) {
 		before := h.files()
 		h.musterAnswers["/v1/catalog/node/h1"] = object{"Node": object{}}
 		h.afterKill = func() { t.Error("Consul is killed") }
+		h.consulLeader = "" // so that a whole return would fail
 
-		out, _ := h.run(applyCommand)
+		out, _ := h.run(applyCommand, "consul-leader")
 
-		wantText(t, out, "do not know that this host is switching", "has not moved")
+		wantText(t, out, "do not know that this host is switching")
 		h.wantOnConsul(before)
 	})
 }
@@ -81,6 +82,10 @@ func TestTheKillWaitsForTheCopiesInConsul(t *testing.T) {
 			h.copyToConsul(time.Second, "web")
 		}},
 		{name: "the sync writes nothing", change: func(h *fakeHost) { h.copyToConsul(time.Second) }, waits: 31 * time.Second, hasNote: true},
+		{name: "Consul does not answer", waits: 31 * time.Second, hasNote: true, change: func(h *fakeHost) {
+			h.copyToConsul(time.Second)
+			h.consulAnswers[copyInConsulPath] = blocked{}
+		}},
 	} {
 		onFakeHost(t, c.name, func(t *testing.T, h *fakeHost) {
 			c.change(h)
@@ -92,11 +97,24 @@ func TestTheKillWaitsForTheCopiesInConsul(t *testing.T) {
 			}
 
 			out := h.succeeds(applyCommand)
-			if strings.Contains(out, "Consul shows no copy") != c.hasNote {
+			if strings.Contains(out, "for a while") != c.hasNote {
 				t.Errorf("want a note about missing copies: %t, got:\n%s", c.hasNote, out)
 			}
 		})
 	}
+}
+
+func TestAFileThatChangesDuringTheWaitIsCopiedAsItIsThen(t *testing.T) {
+	onFakeHost(t, "", func(t *testing.T, h *fakeHost) {
+		h.copyToConsul(time.Second)
+		h.consulAnswers[copyInConsulPath] = func() any {
+			h.write("/etc/consul.d/web.hcl", strings.Replace(h.read("/etc/consul.d/web.hcl"), `"1s"`, `"7s"`, 1))
+			return object{}
+		}
+
+		h.succeeds(applyCommand)
+		wantText(t, h.read("/etc/muster.d/consul-web.hcl"), `"7s"`)
+	})
 }
 
 func TestAMoveDoesNotEndWhileTheNodeIsOutOfDNS(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 const recordVersion = 1
 
-// record is written before a move changes anything, and has all that is needed to finish the move or to undo it. It
+// record is written before a move changes anything but the mark, and has all that is needed to finish the move or to undo it. It
 // holds no token. The names of its fields, and of the types in it, are stored as JSON keys.
 type record struct {
 	Version    int

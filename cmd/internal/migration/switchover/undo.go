@@ -26,7 +26,7 @@ func (s *Switch) Undo(ctx context.Context) error {
 	switch stage {
 	case onConsul:
 		s.say("This host has not moved, so there is nothing to undo.")
-		return nil
+		return s.unmark(ctx) // a power cut may have ended a move before it wrote its record
 	case movedByHand:
 		return errors.New(`this host was moved by hand. Follow "Give the ports back by hand" in the manual (reference/adoption.md)`)
 	}
