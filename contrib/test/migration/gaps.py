@@ -1,7 +1,8 @@
 """Prints the longest time, in ms, for which a port was closed or a lookup lacked an instance.
 
 Usage: gaps.py ports, or gaps.py lookups ADDRESS SERVICE... on a host where muster has the spare ports.
-"gaps.py resolver ADDRESS SERVICE..." asks the host's own resolver instead, and does not wait long for an answer.
+"gaps.py consul ADDRESS SERVICE..." asks Consul's agent there instead.
+"gaps.py resolver ADDRESS SERVICE..." asks the host's own resolver, and does not wait long for an answer.
 It creates /run/gaps, and runs until that file is deleted.
 """
 
@@ -14,6 +15,9 @@ from functools import partial
 from pathlib import Path
 
 RUNNING = Path("/run/gaps")
+
+# The port, the timeout, and the pause after each lookup. Consul's agent asks a server each time, which costs much more.
+NAME_SERVERS = {"lookups": (8610, 10, 0.001), "consul": (8600, 10, 0.02), "resolver": (53, 0.1, 0.01)}
 
 
 def is_open(port: int) -> bool:
@@ -34,7 +38,7 @@ def has_instance(service: str, address: str, port: int, timeout: float) -> bool:
             return False
 
 
-def longest_gaps(tests: dict[str, Callable[[], bool]]) -> dict[str, float]:
+def longest_gaps(tests: dict[str, Callable[[], bool]], pause: float) -> dict[str, float]:
     """A gap lasts from the last success to the next one, so it is a little longer than the real one."""
     last_success = dict.fromkeys(tests, time.monotonic())
     longest = dict.fromkeys(tests, 0.0)
@@ -53,7 +57,7 @@ def longest_gaps(tests: dict[str, Callable[[], bool]]) -> dict[str, float]:
                 failing.discard(name)
             else:
                 failing.add(name)
-        time.sleep(0.01)
+            time.sleep(pause)
     return longest
 
 
@@ -61,11 +65,12 @@ def main() -> None:
     tests: dict[str, Callable[[], bool]]
     if sys.argv[1] == "ports":
         tests = {f"port {port}": partial(is_open, port) for port in (8500, 8600)}
+        pause = 0.005
     else:
-        port, timeout = (53, 0.1) if sys.argv[1] == "resolver" else (8610, 10)
+        port, timeout, pause = NAME_SERVERS[sys.argv[1]]
         tests = {service: partial(has_instance, service, sys.argv[2], port, timeout) for service in sys.argv[3:]}
 
-    print(*(f"{name}={gap * 1000:.0f}" for name, gap in longest_gaps(tests).items()))
+    print(*(f"{name}={gap * 1000:.0f}" for name, gap in longest_gaps(tests, pause).items()))
 
 
 main()

@@ -12,6 +12,7 @@ consul_file() { install -o consul -g consul -m 640 /dev/stdin "/etc/consul.d/$1"
 cat >/usr/lib/systemd/system/consul.service <<'UNIT'
 [Service]
 User=consul
+LimitNOFILE=20000
 ExecStart=/usr/local/bin/consul agent -config-dir /etc/consul.d
 Restart=on-failure
 [Install]

@@ -186,17 +186,4 @@ script_check_works
 switch web1 undo
 is_as_before
 
-step 'a host with 300 more services'
-on web1 bash -e <<SCRIPT
-for n in {1..300}; do
-  curl -sSf -X PUT -H 'X-Consul-Token: $program_token' http://127.0.0.1:8500/v1/agent/service/register \
-    -d '{"Name": "many-'\$n'", "Port": 8080, "Check": {"TCP": "127.0.0.1:8080", "Interval": "20s", "Timeout": "20s", "Status": "passing"}}'
-done
-SCRIPT
-is "${ip[web1]}" ask many-300.service.consul
-watched 'an apply with 303 services' switch web1 apply
-check_output 'gaps at another host' 'web=0 db=0 shop=0' cat "$tmp/lookups"
-is "${ip[web1]}" ask many-300.service.consul
-has_moved
-
 remove_site

@@ -5,7 +5,7 @@
 #
 # Consul is $CONSUL, or comes from PATH or conda-forge.
 . "$(dirname "$0")/../lib.sh"
-require dnsmasq:dnsmasq-base
+require dnsmasq:dnsmasq-base mkfs.ext4:e2fsprogs /usr/lib/python3/dist-packages/fusepy.py:python3-fusepy
 setup "$@"
 isolate -m || fail 'this machine allows no mount namespace' # so that no mount of Podman outlives the run
 
@@ -38,7 +38,7 @@ page=$tmp/pages.md
 cat "$repo/contrib/docs/integrate/migration.md" "$repo/contrib/docs/reference/adoption.md" >"$page"
 
 # Each part builds new hosts.
-for part in ${PARTS:-one_client host_by_host short_stop without_acls}; do
+for part in ${PARTS:-one_client large_host host_by_host short_stop without_acls}; do
   step "$part"
   # shellcheck disable=SC1090 # the parts are checked by themselves
   . "$repo/contrib/test/migration/$part.sh"
