@@ -73,8 +73,8 @@ use_slow_disk() {
 
   # shellcheck disable=SC2016 # the host's shell expands these
   on web1 sh -ec 'systemctl stop muster
-    mknod /run/slow-disk b $1
-    mount /run/slow-disk /mnt
+    mknod /dev/slow-disk b $1
+    mount /dev/slow-disk /mnt
     cp -a /var/lib /etc/muster.d /mnt
     mount --bind /mnt/lib /var/lib
     mount --bind /mnt/muster.d /etc/muster.d
