@@ -220,7 +220,8 @@ func withLiveAgent(checks []*catalog.Check) []*catalog.Check {
 		return c.ID == catalog.SerfHealth || c.ID == catalog.CopiedSerfHealth
 	})
 	return append(others, &catalog.Check{
-		ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing, Output: "muster is replacing Consul's agent on this host",
+		ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing,
+		Output: "muster is replacing Consul's agent on this host",
 	})
 }
 
