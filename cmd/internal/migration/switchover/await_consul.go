@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 
 const (
 	// consulLimit is how long muster vouches for the host's services while Consul's checks, which begin as critical, have
-	// not passed. It is also how long Consul's agent may be without a leader.
+	// not passed. It is also how long Consul's agent may be down, or without a leader.
 	consulLimit = 30 * time.Second
 	// Consul loads its services one by one before it opens its ports, and then registers them one by one. So each adds to
 	// that limit, but systemd ends a return after ten minutes.
@@ -40,18 +41,19 @@ func (s *Switch) awaitConsul(ctx context.Context, consul *client.Client, rec *re
 
 	limit := min(consulLimit+time.Duration(len(rec.Before.Services))*timePerService, maxConsulLimit)
 	began := time.Now()
-	leaderlessSince := began
+	lastHope := began // when Consul last had a leader, or was still loading
+	isLoading := s.watchLoading(rec.Unit)
 	for {
 		isLast := time.Since(began) > limit
 
 		leader, err := consul.Leader(ctx)
-		if _, isStarting := errors.AsType[*client.UnreachableError](err); isStarting || leader != "" {
-			leaderlessSince = time.Now()
+		if leader != "" || isLoading(ctx, err) {
+			lastHope = time.Now()
 		}
 		if err == nil && leader == "" {
 			err = errors.New("its servers are not reachable")
 		}
-		if err != nil && (isLast || time.Since(leaderlessSince) > consulLimit) {
+		if err != nil && (isLast || time.Since(lastHope) > consulLimit) {
 			return fmt.Errorf("%w after %v (%w). See journalctl -u %s, check that Consul's servers run, and run undo again",
 				errNoConsul, time.Since(began).Round(time.Second), err, rec.Unit)
 		}
@@ -70,6 +72,25 @@ func (s *Switch) awaitConsul(ctx context.Context, consul *client.Client, rec *re
 		if err := wait.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}
+	}
+}
+
+// watchLoading returns a function that reports whether a request has failed only because Consul's first process has not
+// opened its port yet. A Consul that exits at each start gets no extra time, because the host has no agent meanwhile.
+func (s *Switch) watchLoading(unit string) func(ctx context.Context, requestErr error) bool {
+	var firstPID string
+
+	return func(ctx context.Context, requestErr error) bool {
+		if _, isClosed := errors.AsType[*client.UnreachableError](requestErr); !isClosed {
+			return false
+		}
+
+		state, err := s.stateOf(ctx, unit)
+		if err != nil { // the caller reports the failed request, unless a later look succeeds
+			return false
+		}
+		firstPID = cmp.Or(firstPID, state.mainPID)
+		return state.mainPID != "" && state.mainPID == firstPID
 	}
 }
 
