@@ -8,12 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
-	"muster/catalog/pkg/parallel"
 )
 
 // save writes and removes files in steps, up to the first error. Each step is durable before the next begins, and changes
@@ -101,30 +99,35 @@ func (d *disk) apply(dir string, contents []content) error {
 		return nil
 	}
 
-	var failed atomic.Bool
-	errs := parallel.Map(len(contents), atomicfile.AtOnce, func(i int) error {
-		if failed.Load() {
-			return nil
-		}
-
-		err := d.applyOne(contents[i])
-		if err != nil {
-			failed.Store(true)
-		}
-		d.noteProgress()
-		return err
-	})
+	err := d.change(contents)
 
 	// This is needed after an error too, because a second attempt will not find the files that were removed.
 	syncErr := d.syncDir(dir)
-	return cmp.Or(cmp.Or(errs...), syncErr)
+	return cmp.Or(err, syncErr)
 }
 
-func (d *disk) applyOne(c content) error {
-	if c.data == nil {
-		return os.Remove(c.path)
+// change is apply without the sync of the directory.
+func (d *disk) change(contents []content) error {
+	var written []atomicfile.File
+	for _, c := range contents {
+		if c.data != nil {
+			written = append(written, atomicfile.File{Path: c.path, Data: c.data})
+			continue
+		}
+
+		if err := os.Remove(c.path); err != nil {
+			return err
+		}
+		d.noteProgress()
 	}
-	return d.place(c.path, c.data)
+
+	for batch := range slices.Chunk(written, atomicfile.AtOnce) {
+		if err := d.place(batch); err != nil {
+			return err
+		}
+		d.noteProgress()
+	}
+	return nil
 }
 
 func isMissing(path string) bool {

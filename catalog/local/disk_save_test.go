@@ -25,7 +25,9 @@ const syncTakes = 50 * time.Millisecond
 
 func watchDisk(s *Store) *watchedDisk {
 	w := &watchedDisk{}
-	s.disk.place = func(path string, _ []byte) error { return w.take("write " + filepath.Base(filepath.Dir(path))) }
+	s.disk.place = func(files []atomicfile.File) error {
+		return w.take("write " + filepath.Base(filepath.Dir(files[0].Path)))
+	}
 	s.disk.syncDir = func(dir string) error { return w.take("sync " + filepath.Base(dir)) }
 	return w
 }
@@ -87,11 +89,11 @@ func TestARecordIsGoneForGoodBeforeItsToken(t *testing.T) {
 func TestAnAdoptionThatIsNotSavedFails(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
-	s.disk.place = func(path string, data []byte) error {
-		if path == fileOf(s.disk.services, "s1") {
+	s.disk.place = func(files []atomicfile.File) error {
+		if filepath.Dir(files[0].Path) == s.disk.services {
 			return syscall.ENOSPC
 		}
-		return atomicfile.Place(path, data)
+		return atomicfile.Place(files)
 	}
 
 	if _, err := s.TakeOver(servicesWithTokens(3), nil); !errors.Is(err, syscall.ENOSPC) {

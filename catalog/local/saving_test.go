@@ -12,9 +12,9 @@ import (
 // stallDisk makes every write of a store hang, until the returned function is called.
 func stallDisk(s *Store) (resume func()) {
 	resumed := make(chan struct{})
-	s.disk.place = func(path string, data []byte) error {
+	s.disk.place = func(files []atomicfile.File) error {
 		<-resumed
-		return atomicfile.Place(path, data)
+		return atomicfile.Place(files)
 	}
 
 	return func() {
@@ -148,9 +148,9 @@ func TestASlowDiskIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		s := open(t, dir)
-		s.disk.place = func(path string, data []byte) error {
+		s.disk.place = func(files []atomicfile.File) error {
 			time.Sleep(5 * time.Second)
-			return atomicfile.Place(path, data)
+			return atomicfile.Place(files)
 		}
 
 		must(t, s.Register(svc("a"), false))

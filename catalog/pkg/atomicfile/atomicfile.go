@@ -81,15 +81,7 @@ func ReplaceUnsynced(path string, data []byte) error {
 // ownerOnly is the mode of new temporary files.
 const ownerOnly = 0o600
 
-func replaceBy(path string, mode fs.FileMode, write func(*os.File) error) error {
-	if err := placeBy(path, mode, write); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// placeBy writes and syncs a temporary file, and renames it.
-func placeBy(path string, mode fs.FileMode, write func(*os.File) error) (err error) {
+func replaceBy(path string, mode fs.FileMode, write func(*os.File) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), tempPrefix+"*") // mode 0600
 	if err != nil {
 		return err
@@ -113,7 +105,10 @@ func placeBy(path string, mode fs.FileMode, write func(*os.File) error) (err err
 	if err := f.Close(); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
 }
 
 // removeTemp closes and removes a temporary file that may already be closed or renamed.

@@ -14,13 +14,50 @@ import (
 // syncs that are waiting with one flush of the disk. One after another, 3,000 syncs of 50 ms would take minutes.
 const AtOnce = 256
 
-// Place is [Replace] for one of many files in a directory. A power cut leaves the old data or the new, and the new data is
+// File is the content that a path should have.
+type File struct {
+	Path string
+	Data []byte
+}
+
+// Place is [Replace] for up to [AtOnce] files. A power cut leaves the old or the new data in each, and the new data is
 // certain only once the caller has called [SyncDir].
-func Place(path string, data []byte) error {
-	return placeBy(path, ownerOnly, func(f *os.File) error {
-		_, err := f.Write(data)
+//
+// It writes all files, then syncs all, and then renames all. Doing all three for each file in parallel is far slower: while
+// ext4 commits one sync, a change of the directory waits for that commit, and blocks all the others.
+func Place(files []File) (err error) {
+	var temps []*os.File
+	defer func() {
+		if err != nil {
+			for _, temp := range temps {
+				err = errors.Join(err, removeTemp(temp))
+			}
+		}
+	}()
+
+	for _, f := range files {
+		temp, err := os.CreateTemp(filepath.Dir(f.Path), tempPrefix+"*") // mode 0600
+		if err != nil {
+			return err
+		}
+		temps = append(temps, temp)
+
+		if _, err := temp.Write(f.Data); err != nil {
+			return err
+		}
+	}
+
+	errs := parallel.Map(len(temps), AtOnce, func(i int) error { return errors.Join(fsync(temps[i]), temps[i].Close()) })
+	if err := cmp.Or(errs...); err != nil {
 		return err
-	})
+	}
+
+	for i, f := range files {
+		if err := os.Rename(temps[i].Name(), f.Path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // SyncEach makes files or directories durable that were written without this package. It returns the first error.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 )
@@ -82,8 +83,12 @@ func TestManyFilesShareTheSyncOfTheirDirectory(t *testing.T) {
 	dir := t.TempDir()
 	paths := []string{filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "missing")}
 
+	var mu sync.Mutex
 	var synced []string
 	replaceFsync(t, func(f *os.File) error {
+		mu.Lock()
+		defer mu.Unlock()
+
 		what := "the directory"
 		if f.Name() != dir {
 			what = "a file"
@@ -92,11 +97,11 @@ func TestManyFilesShareTheSyncOfTheirDirectory(t *testing.T) {
 		return nil
 	})
 
-	if err := errors.Join(Place(paths[0], []byte("a")), Place(paths[1], []byte("b")), RemoveEach(paths)); err != nil {
+	if err := errors.Join(Place([]File{{paths[0], []byte("a")}, {paths[1], []byte("b")}}), RemoveEach(paths)); err != nil {
 		t.Fatal(err)
 	}
 
-	want := []string{"a file, with nothing and nothing", "a file, with a and nothing", "the directory, with nothing and nothing"}
+	want := []string{"a file, with nothing and nothing", "a file, with nothing and nothing", "the directory, with nothing and nothing"}
 	if !slices.Equal(synced, want) {
 		t.Errorf("synced %q, want %q", synced, want)
 	}
