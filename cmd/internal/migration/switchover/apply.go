@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/parallel"
+	"muster/catalog/source/consul"
 	"muster/cmd/internal/config"
 )
 
@@ -51,6 +54,11 @@ func (s *Switch) Apply(ctx context.Context) error {
 
 // move is the job of Apply. After an error, [Switch.Settle] puts Consul back.
 func (s *Switch) move(ctx context.Context) error {
+	// This can take a while, and programs go on deploying meanwhile. So the host is read afterwards.
+	if err := s.mark(ctx); err != nil {
+		return err
+	}
+
 	h, err := s.inspect(ctx)
 	if err != nil {
 		return err
@@ -73,10 +81,8 @@ func (s *Switch) move(ctx context.Context) error {
 	if err := s.systemctl(ctx, "stop", musterUnit); err != nil {
 		return err
 	}
-	for _, f := range h.serviceFiles {
-		if err := atomicfile.Share(s.placeOfCopy(f), f.Text, h.muster.user.Group()); err != nil {
-			return err
-		}
+	if err := s.copyServiceFiles(h); err != nil {
+		return err
 	}
 
 	// Only a Consul that has ended no longer changes its data.
@@ -94,6 +100,10 @@ func (s *Switch) move(ctx context.Context) error {
 
 	if err := s.verify(ctx, rec); err != nil {
 		return err
+	}
+	if took := time.Since(killed); took > consul.SwitchGrace {
+		s.say("Note: the move has taken %v, and the sync waits only for %v, so some services may have been out of DNS.",
+			took.Round(time.Second), consul.SwitchGrace)
 	}
 	return s.finish(ctx, rec)
 }
@@ -116,6 +126,15 @@ func (s *Switch) newRecord(ctx context.Context, h *host) (*record, error) {
 	return rec, err
 }
 
+// copyServiceFiles writes the copies at the same time, because a host may have a file for each of thousands of services.
+func (s *Switch) copyServiceFiles(h *host) error {
+	errs := parallel.Map(len(h.serviceFiles), atomicfile.AtOnce, func(i int) error {
+		f := h.serviceFiles[i]
+		return atomicfile.Share(s.placeOfCopy(f), f.Text, h.muster.user.Group())
+	})
+	return cmp.Or(errs...)
+}
+
 func (s *Switch) registrationsDir() string {
 	return filepath.Join(s.path(config.PackageDataDir), "local")
 }
@@ -135,6 +154,9 @@ func (s *Switch) givePortsToMuster(ctx context.Context, deciding []byte) error {
 
 // finish ends a move that was verified.
 func (s *Switch) finish(ctx context.Context, rec *record) error {
+	if err := s.unmark(ctx); err != nil {
+		return err
+	}
 	if err := s.endKill(ctx, rec.Unit); err != nil {
 		return err
 	}
@@ -171,6 +193,10 @@ func (s *Switch) emptyDataCopy() error {
 // come back with outdated registrations.
 func (s *Switch) resume(ctx context.Context, rec *record) error {
 	s.say("An earlier move was interrupted after muster got the ports. Comparing muster with what Consul had.")
+	if err := s.unmark(ctx); err != nil {
+		return err
+	}
+
 	verifyErr := s.verify(ctx, rec)
 	if verifyErr == nil {
 		return s.finish(ctx, rec)

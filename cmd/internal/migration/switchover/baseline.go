@@ -69,7 +69,10 @@ func readAgent(ctx context.Context, agent *client.Client) (registrations, error)
 	if err != nil {
 		return registrations{}, err
 	}
+	return registrationsOf(services, checks), nil
+}
 
+func registrationsOf(services map[string]api.AgentService, checks map[string]api.HealthCheck) registrations {
 	r := registrations{Services: map[string]service{}, Checks: map[string]check{}}
 	for id, s := range services {
 		r.Services[id] = newService(s.Service, s.Address, s.Port, s.Tags, s.EnableTagOverride)
@@ -77,7 +80,7 @@ func readAgent(ctx context.Context, agent *client.Client) (registrations, error)
 	for id, c := range checks {
 		r.Checks[id] = checkOf(c)
 	}
-	return r, nil
+	return r
 }
 
 // readCatalog returns what the servers of an agent's cluster know of a node.
@@ -114,7 +117,7 @@ func (s *Switch) readBaseline(ctx context.Context, h *host) (baseline, error) {
 	if at < 0 {
 		return b, nil
 	}
-	b.DNSServer = reachable(strings.TrimPrefix(h.settings.DNSAddrs[at], "udp://"))
+	b.DNSServer = adoption.Reachable(strings.TrimPrefix(h.settings.DNSAddrs[at], "udp://"))
 
 	for _, name := range b.namesOf(registered) {
 		found, err := s.System.Resolves(ctx, b.DNSServer, name)
@@ -128,20 +131,22 @@ func (s *Switch) readBaseline(ctx context.Context, h *host) (baseline, error) {
 	return b, nil
 }
 
-// namesOf returns the DNS names that the node should be in: its own, and those of its services without a critical check.
-func (b *baseline) namesOf(r registrations) []string {
+// healthy returns the sorted IDs of the services that no critical check affects.
+func (r registrations) healthy() []string {
 	failing := map[string]bool{} // by service ID, where "" stands for the node
 	for _, c := range r.Checks {
 		if c.Status == catalog.Critical {
 			failing[c.ServiceID] = true
 		}
 	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Services)), func(id string) bool { return failing[""] || failing[id] })
+}
 
+// namesOf returns the DNS names that the node should be in: its own, and those of its healthy services.
+func (b *baseline) namesOf(r registrations) []string {
 	names := map[string]bool{b.Node + ".node." + b.DNSDomain: true}
-	for id, s := range r.Services {
-		if !failing[""] && !failing[id] {
-			names[s.Name+".service."+b.DNSDomain] = true
-		}
+	for _, id := range r.healthy() {
+		names[r.Services[id].Name+".service."+b.DNSDomain] = true
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(name string) bool { return !isHostName(name) })
 }
