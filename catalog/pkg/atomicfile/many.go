@@ -20,8 +20,8 @@ type File struct {
 	Data []byte
 }
 
-// Place is [Replace] for up to [AtOnce] files. A power cut leaves the old or the new data in each, and the new data is
-// certain only once the caller has called [SyncDir].
+// Place is [Replace] for up to [AtOnce] files of one directory. A power cut leaves the old or the new data in each, and the
+// new data is certain only once the caller has called [SyncDir].
 //
 // It writes all files, then syncs all, and then renames all. Doing all three for each file in parallel is far slower: while
 // ext4 commits one sync, a change of the directory waits for that commit, and blocks all the others.
@@ -47,17 +47,32 @@ func Place(files []File) (err error) {
 		}
 	}
 
-	errs := parallel.Map(len(temps), AtOnce, func(i int) error { return errors.Join(fsync(temps[i]), temps[i].Close()) })
-	if err := cmp.Or(errs...); err != nil {
+	if err := syncAll(temps); err != nil {
 		return err
 	}
 
 	for i, f := range files {
+		if err := temps[i].Close(); err != nil {
+			return err
+		}
 		if err := os.Rename(temps[i].Name(), f.Path); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// manyFiles is the number from which it pays to sync the whole file system, which also waits for the data of other programs.
+// Parallel syncs share a flush only if they arrive together, and on a busy host they arrive one by one.
+const manyFiles = 64
+
+func syncAll(files []*os.File) error {
+	if len(files) >= manyFiles {
+		if done, err := syncTogether(files); done || err != nil {
+			return err
+		}
+	}
+	return cmp.Or(parallel.Map(len(files), AtOnce, func(i int) error { return fsync(files[i]) })...)
 }
 
 // SyncEach makes files or directories durable that were written without this package. It returns the first error.

@@ -93,7 +93,7 @@ func (s *Switch) move(ctx context.Context) error {
 	if err := h.copyData(s.path(dataCopy)); err != nil {
 		return err
 	}
-	if err := s.givePortsToMuster(ctx, h.decidingText(s.path(dataCopy))); err != nil {
+	if err := s.givePortsToMuster(ctx, h.decidingText(s.path(dataCopy)), len(rec.Before.Services)); err != nil {
 		return err
 	}
 	s.say("muster has started %v after Consul was stopped. Comparing it with Consul.", time.Since(killed).Round(10*time.Millisecond))
@@ -139,14 +139,22 @@ func (s *Switch) registrationsDir() string {
 	return filepath.Join(s.path(config.PackageDataDir), "local")
 }
 
+// A start that adopts thousands of services can take long on a busy host, and going back would take longer still. So each
+// service adds to the time that the start may take.
+const (
+	startTimePerService = 20 * time.Millisecond
+	maxStartTime        = 3 * time.Minute
+)
+
 // givePortsToMuster takes the deciding step. Consul must not run.
-func (s *Switch) givePortsToMuster(ctx context.Context, deciding []byte) error {
+func (s *Switch) givePortsToMuster(ctx context.Context, deciding []byte, services int) error {
 	if err := atomicfile.Publish(s.path(decidingFile), deciding); err != nil {
 		return err
 	}
 
 	// This is no plain start, because a query to muster-dns.socket may have started the agent on the spare ports again.
-	if err := s.systemctl(ctx, "restart", musterUnit); err != nil {
+	limit := min(unitTimeout+time.Duration(services)*startTimePerService, maxStartTime)
+	if _, err := s.askSystemdWithin(ctx, limit, "restart", musterUnit); err != nil {
 		return fmt.Errorf("muster does not start, and journalctl -u muster says why: %w", err)
 	}
 	return nil

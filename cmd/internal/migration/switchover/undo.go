@@ -118,7 +118,7 @@ func (s *Switch) returnToMuster(ctx context.Context, rec *record, deciding []byt
 		}
 	}
 
-	if err := s.givePortsToMuster(ctx, deciding); err != nil {
+	if err := s.givePortsToMuster(ctx, deciding, len(rec.Before.Services)); err != nil {
 		return err
 	}
 	return s.endKill(ctx, rec.Unit)
